@@ -16,7 +16,8 @@ use crate::artifact::{self, ArtifactFiles, Local};
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::{maintenance, operation, show};
+use crate::maintenance::output::node_names;
+use crate::{maintenance, operation};
 
 /// Subcommands of `muster agent`.
 #[derive(Debug, Subcommand)]
@@ -125,7 +126,7 @@ pub(crate) async fn run(
     for (why, left) in &groups {
         console.warn(&plain(&format!(
             "not upgrading {}: {}",
-            show::node_names(left.iter().copied()),
+            node_names(left.iter().copied()),
             why.unwrap_or_default()
         )));
     }
@@ -135,7 +136,7 @@ pub(crate) async fn run(
     } else if targets.is_empty() || (!args.nodes.is_empty() && !groups.is_empty()) {
         return Err(Failure::new(Exit::Conflict, "no agent was upgraded").with_next("muster get nodes -o wide"));
     }
-    console.confirm(&format!("Install agent {version} on {}?", show::node_names(targets.iter().copied())), args.yes)?;
+    console.confirm(&format!("Install agent {version} on {}?", node_names(targets.iter().copied())), args.yes)?;
     for agent in release.agents.values() {
         // The earlier upload of this version may be one that the agents have refused.
         artifact::store(agent, true, session, console).await?;

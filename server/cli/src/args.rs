@@ -4,30 +4,30 @@ pub(crate) mod help;
 mod local;
 mod options;
 mod read;
-pub(crate) mod values;
 
 #[cfg(test)]
 mod tests;
 
-use std::path::PathBuf;
-use std::time::Duration;
-
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand};
 
 pub use crate::agent::{AgentCommand, AgentUpgradeArgs};
 pub use crate::artifact::DeleteOptions;
 pub use crate::audit::args::{AuditCommand, ListAuditArgs, VerifyAuditArgs};
 pub use crate::backup::args::{
     BackupArgs, BackupCommand, BackupKeyArgs, CreateBackupKeyArgs, ListBackupsArgs, OpenBackupArgs, RestoreArgs,
-    S3Args, VerifyBackupArgs,
+    S3Args, StoppedArgs, StoppedBackupArgs, VerifyBackupArgs,
 };
 pub use crate::bundle::{BundleCommand, create::Args as CreateBundleArgs};
 pub use crate::cluster::args::{
-    ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, DiffArgs, EtcdArgs, EtcdCommand,
-    ImportArgs, JoinCommandArgs, RemoveEtcdMemberArgs, SnapshotCommand,
+    ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, DiffArgs, ImportArgs, JoinCommandArgs,
 };
+pub use crate::common_args::values::{Condition, LabelQuery, Since, Subject};
+pub use crate::common_args::{Format, GetArgs, Globals, Kind};
 pub use crate::context::args::ContextCommand;
+pub use crate::dashboard::args::DashboardArgs;
 pub use crate::doctor::args::{DoctorArgs, SupportArgs};
+pub use crate::etcd::args::{EtcdArgs, EtcdCommand, RemoveEtcdMemberArgs};
+pub use crate::etcd_backup::args::SnapshotCommand;
 pub use crate::job::args::{JobCommand, LockCommand, ReleaseLockArgs};
 pub use crate::kubeconfig::args::KubeconfigArgs;
 pub use crate::login::{LoginArgs, issuer::IssuerCommand};
@@ -44,16 +44,16 @@ pub use crate::server::args::{
     InitServerArgs, JoinServerArgs, ListServersArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServerArgs,
     ServerCommand, ServerTokenCommand, TransferLeaderArgs, UserCommand, UserRole,
 };
+pub use crate::snippet::args::{SnippetArgs, SnippetKind};
 pub use crate::snippet::dnsmasq::DnsmasqArgs;
 pub use crate::token::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 pub use help::definition;
 pub use local::{
-    CompletionArgs, DashboardArgs, DemoArgs, Fault, ForceNewClusterArgs, HelpArgs, ManualArgs, PinArgs, ServeArgs,
-    SnippetArgs, SnippetKind, StoppedArgs, StoppedBackupArgs, StorageCommand, VersionArgs,
+    CompletionArgs, DemoArgs, Fault, ForceNewClusterArgs, HelpArgs, ManualArgs, PinArgs, ServeArgs, StorageCommand,
+    VersionArgs,
 };
 pub use options::parse;
-pub use read::{DescribeArgs, EventsArgs, GetArgs, Kind, LogsArgs, WaitArgs};
-pub use values::{Condition, LabelQuery, Since, Subject};
+pub use read::{DescribeArgs, EventsArgs, LogsArgs, WaitArgs};
 
 /// Provision and maintain Kubernetes clusters on bare metal
 #[derive(Debug, Parser)]
@@ -65,70 +65,6 @@ pub struct Cli {
     /// The subcommand and its options.
     #[command(subcommand)]
     pub command: Command,
-}
-
-/// Options shared by many commands. `options.rs` defines which of them each command accepts.
-#[derive(Debug, Clone, Default, Args)]
-pub struct Globals {
-    /// Context to use instead of the current context
-    #[arg(long, global = true, value_name = "NAME", help_heading = "Global options")]
-    pub context: Option<String>,
-    /// Cluster to act on; required only if there is more than one
-    #[arg(long, global = true, value_name = "CLUSTER", help_heading = "Global options")]
-    pub cluster: Option<String>,
-    /// Servers to call instead of the context's, e.g. https://192.0.2.1:9445
-    #[arg(
-        long,
-        global = true,
-        env = "MUSTER_SERVER",
-        value_name = "URL",
-        value_delimiter = ',',
-        help_heading = "Global options"
-    )]
-    pub server: Vec<String>,
-    /// Client configuration file [env: MUSTER_CONFIG] [default: ~/.config/muster/config.toml]
-    #[arg(long, global = true, value_name = "FILE", help_heading = "Global options")]
-    pub config: Option<PathBuf>,
-    /// Output format
-    #[arg(
-        short,
-        long,
-        global = true,
-        value_enum,
-        default_value_t,
-        value_name = "FORMAT",
-        help_heading = "Global options"
-    )]
-    pub output: Format,
-    /// Disable colours (implied by NO_COLOR, or if standard output is not a terminal)
-    #[arg(long, global = true, help_heading = "Global options")]
-    pub no_color: bool,
-    /// Print only data and errors, without progress or "Next:" hints
-    #[arg(short, long, global = true, help_heading = "Global options")]
-    pub quiet: bool,
-    /// Print the address of the server being called
-    #[arg(short, long, global = true, conflicts_with = "quiet", help_heading = "Global options")]
-    pub verbose: bool,
-    /// Timeout for the whole command, e.g. 30s [default: none, but 30s per response, 2m for a
-    /// rollout plan; 30m for `wait`]
-    #[arg(long, global = true, value_parser = values::duration, value_name = "DURATION", help_heading = "Global options")]
-    pub timeout: Option<Duration>,
-}
-
-/// The format of the data written to standard output.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
-pub enum Format {
-    /// Human-readable table.
-    #[default]
-    Table,
-    /// Table with additional columns.
-    Wide,
-    /// Canonical JSON of the protobuf message, with apiVersion and kind.
-    Json,
-    /// The same content as JSON, in YAML.
-    Yaml,
-    /// One kind/id per line.
-    Name,
 }
 
 /// A top-level command or command group.
@@ -189,7 +125,7 @@ pub enum Command {
     /// List nodes, clusters, pools, tokens, locks, servers or events
     Get(GetArgs),
     /// List nodes (same as `muster get nodes`)
-    #[command(hide = true, mut_arg("kind", help::default_to_nodes))]
+    #[command(hide = true, mut_arg("kind", crate::common_args::default_to_nodes))]
     Nodes(GetArgs),
     /// Show details, recent events and the next step for a node, cluster or server
     Describe(DescribeArgs),

@@ -15,9 +15,9 @@ use muster_proto::admin::v1::{
 };
 
 use crate::client::{Session, request_id};
-use crate::command::get::{Item, show};
 use crate::console::{CellColour, Console, Table, age, plain};
 use crate::exit::{Exit, Failure};
+use crate::show::listing::{Item, show};
 
 /// The size of one upload request, in bytes. Servers accept messages of 4 MiB.
 const CHUNK_BYTES: u64 = 2 << 20;

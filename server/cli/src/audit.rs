@@ -10,8 +10,9 @@ use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
 use muster_secrets::audit::{AuditError, AuditRecord, Verified, verify as verify_export};
 use serde::Serialize;
 
-use crate::args::{AuditCommand, Globals, ListAuditArgs, VerifyAuditArgs};
+use crate::audit::args::{AuditCommand, ListAuditArgs, VerifyAuditArgs};
 use crate::client::Session;
+use crate::common_args::Globals;
 use crate::console::{Console, Document, Items, Table, format_timestamp, plain, timestamp};
 use crate::context;
 use crate::environment::Environment;

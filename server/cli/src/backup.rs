@@ -12,16 +12,15 @@ use muster_trust::Pin;
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
-use crate::CountBackup;
-use crate::args::{
-    BackupArgs, BackupCommand, BackupKeyArgs, Globals, InitServerArgs, OpenBackupArgs, StoppedBackupArgs,
-    VerifyBackupArgs,
+use crate::backup::args::{
+    BackupArgs, BackupCommand, BackupKeyArgs, OpenBackupArgs, StoppedBackupArgs, VerifyBackupArgs,
 };
 use crate::client::{Session, request_id};
+use crate::common_args::Globals;
 use crate::console::{Console, Document, format_timestamp, plain, timestamp};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use crate::new_file;
+use crate::{CountBackup, new_file};
 
 pub(crate) mod args;
 pub(crate) mod key;
@@ -269,20 +268,6 @@ pub(crate) fn for_restore(
     let pin = key::trusted_pin(args.ca.as_deref(), args.key.key_file.as_deref(), &Globals::default(), environment)?;
     let (name, _, file) = crate::block_on_client(None, open(source, args, pin, console))?;
     Ok(OpenedBackup { name, file })
-}
-
-/// Returns the backup that `muster server init` restores, if any.
-pub(crate) fn for_init(
-    args: &InitServerArgs,
-    environment: &Environment,
-    console: &mut Console,
-) -> Result<Option<OpenedBackup>, Failure> {
-    match &args.restore {
-        Some(source) => for_restore(source, &args.open, environment, console).map(Some),
-        None if args.open == OpenBackupArgs::default() => Ok(None),
-        // Ignoring them would create a new fleet in place of the one to restore.
-        None => Err(Failure::new(Exit::Usage, "the options for a backup need --restore SOURCE")),
-    }
 }
 
 /// Opens a backup file, or a backup at a destination. Also returns its name and its size in bytes.

@@ -21,6 +21,5 @@ mod tests;
 pub(super) use find::{clear_unknown_reason, one_node};
 pub use follow::RetryPolicy;
 pub(crate) use follow::{first_message, retry_until_reachable};
-pub(super) use response_metadata::ResponseMetadata;
 pub use session::{Client, Session, request_id};
 pub use watch::{Update, Watch};

@@ -18,15 +18,15 @@ pub(crate) mod sources;
 use muster_model::Role;
 use muster_proto::admin::v1::Cluster;
 
-use crate::args::ClusterCommand;
 use crate::client::Session;
-use crate::command::describe::describe_cluster;
-use crate::command::enrolment::EnrolmentEndpoint;
-use crate::command::get;
+use crate::cluster::args::ClusterCommand;
+use crate::cluster::output::describe_cluster;
 use crate::console::{Console, plain};
+use crate::enrolment::EnrolmentEndpoint;
 use crate::exit::{Exit, Failure};
-use crate::show;
-use crate::{certificate_renewal, etcd_backup, maintenance::rollout};
+use crate::maintenance::rollout;
+use crate::show::{self, listing};
+use crate::{certificate_renewal, etcd_backup};
 
 pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
@@ -69,7 +69,7 @@ pub(super) async fn run(
             rollout::send_maintenance_action(name.as_deref().or(chosen), rollout::Action::Resume, session, console)
                 .await?
         }
-        ClusterCommand::List => get::show(&session.clusters("").await?, false, console)?,
+        ClusterCommand::List => listing::show(&session.clusters("").await?, false, console)?,
         ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,
         ClusterCommand::Restore(args) => Box::pin(restore::run(&args, session, console)).await?,
         ClusterCommand::AcceptData { name, yes } => {

@@ -3,24 +3,20 @@
 
 mod ca;
 mod completion;
+mod contexts;
 mod dashboard_link;
-pub(crate) mod describe;
-pub(crate) mod enrolment;
-pub(crate) mod events;
-pub(crate) mod fingerprint;
-pub(crate) mod get;
+mod describe;
+mod events;
+mod get;
 mod help;
 mod join_command;
 mod phase;
-pub(crate) mod pin;
+mod pin;
 mod seal;
-mod status;
+pub(crate) mod status;
 mod user;
 mod wait;
 
-pub(crate) use crate::node::{NodeAction, RecognisedMachine, recognised_machines};
-pub(crate) use crate::token::{approval_note, create_token};
-pub(crate) use enrolment::EnrolmentEndpoint;
 pub(super) use help::manual;
 
 #[cfg(test)]
@@ -29,22 +25,19 @@ mod tests;
 use muster_trust::Pin;
 
 use crate::args::{
-    AuditCommand, BackupArgs, BackupCommand, BundleCommand, ClusterCommand, Command, ContextCommand, GetArgs, Globals,
-    ImportArgs, Kind, LockCommand,
+    AuditCommand, BackupArgs, BackupCommand, BundleCommand, ClusterCommand, Command, ContextCommand, ImportArgs,
+    LockCommand, NodeCommand,
 };
 use crate::client::{Session, renewal};
+use crate::cluster::{self, import};
+use crate::common_args::{GetArgs, Globals, Kind};
 use crate::console::Console;
-use crate::context;
-use crate::dashboard;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
+use crate::job::{self, lock};
 use crate::{
-    audit, backup, bundle,
-    cluster::{self, import},
-    context::command,
-    etcd,
-    job::{self, lock},
-    kubeconfig, login, node, operation, os_image, server, snippet, token,
+    audit, backup, bundle, context, dashboard, etcd, kubeconfig, login, node, operation, os_image, server, snippet,
+    token,
 };
 
 /// Runs a CLI command. Commands such as `serve` and `doctor` are not handled here, but dispatched
@@ -72,9 +65,9 @@ pub(super) async fn run(
         Command::Cluster(ClusterCommand::Schema) => cluster::gitops::schema(console),
         Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),
         Command::Context(command @ ContextCommand::Add { .. }) => {
-            command::run(&command, &context::own_file(globals, environment)?, console)
+            contexts::run(&command, &context::own_file(globals, environment)?, console)
         }
-        Command::Context(command) => command::run(&command, &context::file(globals, environment)?, console),
+        Command::Context(command) => contexts::run(&command, &context::file(globals, environment)?, console),
         Command::Completion(args) => completion::run(&args, environment, console),
         Command::Help(args) => help::run(&args, console),
         // Without a context, only the client's version is shown.
@@ -172,7 +165,9 @@ pub(crate) async fn call(
         Command::Cluster(command) => cluster::run(command, session, cluster, console).await,
         Command::JoinCommand(args) => join_command::run(&args, session, cluster, console).await,
         Command::Token(command) => token::run(command, session, cluster, console).await,
-        Command::Get(args) | Command::Nodes(args) => get::run(&args, session, cluster, console).await,
+        Command::Get(args) | Command::Nodes(args) | Command::Node(NodeCommand::List(args)) => {
+            get::run(&args, session, cluster, console).await
+        }
         Command::Describe(args) => describe::run(&args, session, cluster, console).await,
         Command::Status => status::run(session, console).await,
         Command::Wait(args) => wait::run(&args, session, globals, console).await,

@@ -10,19 +10,21 @@ mod stderr;
 mod table;
 
 use std::io::{BufRead, BufReader, IsTerminal as _, Write};
+use std::path::Path;
 
 use indicatif::ProgressBar;
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
+pub(super) use crate::escape::{plain, plain_lines};
 pub(super) use age::{age, age_since, format_timestamp, span, time_left, timestamp};
 pub(super) use message::{Document, Items, json_line, json_pretty, yaml};
-pub(super) use stderr::{StderrHandle, plain, plain_lines};
+pub(super) use stderr::StderrHandle;
 pub(super) use table::{CellColour, Table};
 
-use crate::args::{Format, Globals};
+use crate::common_args::{Format, Globals};
 use crate::environment::Environment;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, NOT_FOUND};
 
 /// The redraw interval of a spinner.
 const TICK: std::time::Duration = std::time::Duration::from_millis(120);
@@ -286,6 +288,42 @@ impl Console {
             return Err(Failure::new(Exit::Invalid, format!("standard input is longer than {bytes_max} bytes")));
         }
         Ok(content)
+    }
+}
+
+/// Reads a file of at most `bytes_max` bytes, or standard input if `path` is `-`.
+///
+/// # Errors
+/// Fails if the input cannot be read or exceeds `bytes_max`.
+pub(crate) fn read_file(path: &Path, bytes_max: u64, console: &mut Console) -> Result<Vec<u8>, Failure> {
+    use std::io::Read as _;
+    if path == Path::new("-") {
+        return console.read_input(bytes_max);
+    }
+    let mut content = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(bytes_max + 1).read_to_end(&mut content));
+    read.map_err(|error| Failure::new(Exit::Invalid, format!("cannot read {}: {error}", path.display())))?;
+    if content.len() as u64 > bytes_max {
+        return Err(Failure::new(Exit::Invalid, format!("{} is longer than {bytes_max} bytes", path.display())));
+    }
+    Ok(content)
+}
+
+/// Returns the result of a lookup, or `None` if the resource does not exist and `is_optional` is set.
+///
+/// # Errors
+/// Returns any other failure.
+pub(crate) fn optional<T>(
+    found: Result<T, Failure>,
+    is_optional: bool,
+    console: &mut Console,
+) -> Result<Option<T>, Failure> {
+    match found {
+        Err(failure) if is_optional && failure.reason.as_deref() == Some(NOT_FOUND) => {
+            console.info(&format!("Skipped: {}.", failure.message));
+            Ok(None)
+        }
+        found => found.map(Some),
     }
 }
 

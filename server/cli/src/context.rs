@@ -2,7 +2,6 @@
 //! contexts and are stored in `~/.config/muster/config.toml`.
 
 pub(crate) mod args;
-pub(crate) mod command;
 mod edit;
 mod first;
 mod learn;
@@ -13,17 +12,18 @@ mod sign_in;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use muster_trust::Peer;
+use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde::{Deserialize, Serialize};
 
-use crate::args::Globals;
-use crate::environment::Environment;
+use crate::common_args::Globals;
+use crate::environment::{Environment, ServiceContext};
 use crate::exit::{Exit, Failure};
 
 pub use edit::EditError;
 pub use first::{FirstContext, write_first_context};
-pub(super) use learn::{learn, save_root_pin};
-pub(super) use manage::{add, all, make_current};
-pub(super) use service::ServiceContext;
+pub(super) use learn::{ResponseMetadata, learn, save_root_pin};
+pub(super) use manage::{add, all, in_directory, make_current};
 pub(super) use sign_in::{for_sign_in, remove_cached_certificates, save_sign_in};
 
 /// Default path of the configuration file, relative to the home directory.
@@ -87,6 +87,17 @@ pub struct Context {
 }
 
 impl Context {
+    /// Returns the user identity in the client certificate.
+    ///
+    /// # Errors
+    /// Fails if the certificate cannot be read.
+    pub(crate) fn user(&self) -> Result<Peer, Failure> {
+        let failed = |error: String| Failure::new(Exit::Failed, format!("{}: {error}", self.certificate.display()));
+        let chain = CertificateDer::pem_file_iter(&self.certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+        let chain = chain.map_err(|error| failed(error.to_string()))?;
+        Peer::from_certificates(&chain).map_err(|error| failed(error.to_string()))
+    }
+
     /// Checks whether `muster login` created the context. Its certificate cannot be renewed.
     pub(crate) fn is_signed_in(&self) -> bool {
         !self.sign_in_servers.is_empty()

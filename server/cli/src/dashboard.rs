@@ -14,6 +14,7 @@
 //! actions run under the user's name.
 
 mod actions;
+pub(crate) mod args;
 mod auth;
 mod cache;
 mod choices;
@@ -41,10 +42,11 @@ pub use cache::{FleetCache, follow};
 pub use demo::DemoPages;
 pub use pages::{SIGN_IN_BYTES_MAX, router};
 
-use crate::args::{DashboardArgs, Globals};
 use crate::client::{Session, renewal};
+use crate::common_args::Globals;
 use crate::console::Console;
 use crate::context;
+use crate::dashboard::args::DashboardArgs;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use sign_in::SignIn;

@@ -17,7 +17,7 @@ mod probe;
 
 use serde::Serialize;
 
-use crate::args::Globals;
+use crate::common_args::Globals;
 use crate::console::{Console, Document, plain};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};

@@ -2,8 +2,6 @@
 
 use std::path::PathBuf;
 
-use crate::context::ServiceContext;
-
 /// The environment variables that the CLI uses. `MUSTER_SERVER` is read by clap instead.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Environment {
@@ -38,5 +36,25 @@ impl Environment {
                 .and_then(|files| std::env::split_paths(&files).find(|file| !file.as_os_str().is_empty())),
             no_colour: set("NO_COLOR").is_some() || is_dumb,
         }
+    }
+}
+
+/// The locations of the admin context that `muster.service` writes and of root's private copy of
+/// it.
+#[derive(Debug, Clone)]
+pub(crate) struct ServiceContext {
+    /// The runtime directory in which `muster.service` writes its admin context. Only root can
+    /// write to the parent directory.
+    pub(crate) source: PathBuf,
+    /// The directory for the root user's private copy of the context. Only root can read or write
+    /// it.
+    pub(crate) copy: PathBuf,
+}
+
+impl ServiceContext {
+    /// Returns the default directories for the admin context that `muster.service` writes and for
+    /// root's copy of it. Both are in `/run`, so the context's private key is never on disk.
+    pub(crate) fn packaged() -> Self {
+        Self { source: "/run/muster-user".into(), copy: "/run/muster-root".into() }
     }
 }

@@ -1,13 +1,16 @@
 //! `muster etcd`: lists and removes members of a cluster's etcd.
 
+pub(crate) mod args;
 pub(crate) mod output;
 
 use muster_proto::admin::v1::{Cluster, Etcd, EtcdMember, RemoveEtcdMemberRequest};
 
-use crate::args::{EtcdCommand, Format, RemoveEtcdMemberArgs};
 use crate::client::{Session, request_id};
-use crate::console::{Console, Document, plain};
-use crate::exit::{Exit, Failure, optional};
+use crate::common_args::Format;
+use crate::console::{Console, Document, optional, plain};
+use crate::etcd::args::{EtcdCommand, RemoveEtcdMemberArgs};
+use crate::etcd::output::{etcd_problem, etcd_table};
+use crate::exit::{Exit, Failure};
 use crate::show;
 
 pub(super) async fn run(
@@ -35,10 +38,10 @@ fn list(cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
                 console.data(&name(member))?;
             }
         }
-        Format::Table | Format::Wide => console.table(&show::etcd_table(&etcd.members))?,
+        Format::Table | Format::Wide => console.table(&etcd_table(&etcd.members))?,
     }
     // Warn that the list may be out of date.
-    if let Some(message) = show::etcd_problem(etcd) {
+    if let Some(message) = etcd_problem(etcd) {
         console.warn(&plain(&message));
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! `muster cluster snapshot`: takes, lists, pins and exports etcd snapshots.
 
+pub(crate) mod args;
 pub(crate) mod output;
 
 use std::io::Write as _;
@@ -11,12 +12,13 @@ use muster_proto::admin::v1::{
 };
 use muster_secrets::backup::Encryptor;
 
-use crate::args::{BackupKeyArgs, SnapshotCommand};
+use crate::backup::args::BackupKeyArgs;
 use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, format_timestamp, plain};
+use crate::etcd_backup::args::SnapshotCommand;
 use crate::exit::{Exit, Failure};
-use crate::new_file;
-use crate::{backup, command::get::show};
+use crate::show::listing::show;
+use crate::{backup, new_file};
 
 /// The noun used for the output file in the "already exists" error message.
 const FILE_NOUN: &str = "export";

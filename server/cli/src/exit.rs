@@ -8,31 +8,12 @@ use muster_trust::VerifyError;
 use strum::VariantArray;
 use tonic::{Code, Status};
 
-use crate::console::plain;
+use crate::escape::plain;
 
 /// The gRPC metadata key for the machine-readable reason of an error status, such as
 /// `TokenRevoked`.
 pub const REASON_KEY: &str = "muster-reason";
-
-const NOT_FOUND: &str = "NotFound";
-
-/// Returns the result of a lookup, or `None` if the resource does not exist and `is_optional` is set.
-///
-/// # Errors
-/// Returns any other failure.
-pub(crate) fn optional<T>(
-    found: Result<T, Failure>,
-    is_optional: bool,
-    console: &mut crate::console::Console,
-) -> Result<Option<T>, Failure> {
-    match found {
-        Err(failure) if is_optional && failure.reason.as_deref() == Some(NOT_FOUND) => {
-            console.info(&format!("Skipped: {}.", failure.message));
-            Ok(None)
-        }
-        found => found.map(Some),
-    }
-}
+pub(crate) const NOT_FOUND: &str = "NotFound";
 
 /// The exit codes of `muster`; `muster help exit-codes` prints them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, VariantArray)]

@@ -7,11 +7,11 @@ pub(crate) mod output;
 use muster_model::JobKind;
 use muster_proto::admin::v1::{Job, ListJobsRequest, SubmitJobRequest};
 
-use crate::args::JobCommand;
 use crate::client::{Session, request_id};
-use crate::command::get::show;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
+use crate::job::args::JobCommand;
+use crate::show::listing::show;
 
 pub(super) async fn run(
     JobCommand::List { node }: JobCommand,

@@ -14,12 +14,13 @@ use muster_proto::admin::v1::Cluster;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::args::{Format, Globals, KubeconfigArgs};
 use crate::client::Session;
+use crate::common_args::{Format, Globals};
 use crate::console::{Console, plain};
 use crate::context::{self, Context};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
+use crate::kubeconfig::args::KubeconfigArgs;
 use crate::show;
 use credential::Source;
 

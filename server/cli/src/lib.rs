@@ -37,14 +37,18 @@ mod certificate_renewal;
 pub mod client;
 pub mod cluster;
 mod command;
+mod common_args;
 mod console;
 pub mod context;
 pub mod dashboard;
 pub mod doctor;
+mod enrolment;
 mod environment;
+mod escape;
 mod etcd;
 mod etcd_backup;
 pub mod exit;
+mod fingerprint;
 pub mod inventory;
 mod job;
 mod kubeconfig;
@@ -74,10 +78,12 @@ use muster_secrets::backup::{Archive, BackupError, BackupFile, Counts, Recipient
 use tokio::runtime::Builder;
 
 use crate::args::{
-    Cli, ClusterCommand, Command, DemoArgs, DoctorArgs, Format, InitServerArgs, JoinServerArgs, RestoreArgs, ServeArgs,
-    ServerCommand, StoppedArgs, StorageCommand,
+    Cli, ClusterCommand, Command, DemoArgs, DoctorArgs, InitServerArgs, JoinServerArgs, RestoreArgs, ServeArgs,
+    ServerCommand, StorageCommand,
 };
 pub use crate::backup::OpenedBackup;
+use crate::backup::args::StoppedArgs;
+use crate::common_args::Format;
 use crate::console::Console;
 use crate::context::Context;
 use crate::doctor::host::HostInspection;
@@ -147,9 +153,8 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             let mut threads = Builder::new_multi_thread();
             fleet.and_then(|fleet| done(block_on(threads.worker_threads(64), (runners.demo)(args, fleet))))
         }
-        Command::Server(ServerCommand::Init(args)) => {
-            backup::for_init(&args, &environment, &mut console).and_then(|backup| done((runners.init)(&args, backup)))
-        }
+        Command::Server(ServerCommand::Init(args)) => server::backup_for_init(&args, &environment, &mut console)
+            .and_then(|backup| done((runners.init)(&args, backup))),
         Command::Server(ServerCommand::Join(args)) => {
             done(block_on_all_cores((runners.join)(JoinServerArgs { json: console.format == Format::Json, ..args })))
         }

@@ -17,10 +17,9 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 
-use crate::args::{Globals, values};
 use crate::client::{Session, renewal, request_id};
-use crate::command::pin::read_file;
-use crate::console::{Console, plain};
+use crate::common_args::{Globals, values};
+use crate::console::{Console, plain, read_file};
 use crate::context::{self, Context};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
@@ -80,7 +79,7 @@ pub(crate) async fn run(
     let path = context::own_file(globals, environment)?;
     let (name, old) = context::for_sign_in(&path, globals)?;
     let mut context = with_arguments(old.unwrap_or_default(), args, globals)?;
-    let mut service = SignInService::new(&context, args.ca.is_none().then(|| renewal::user(&context).ok()).flatten())?;
+    let mut service = SignInService::new(&context, args.ca.is_none().then(|| context.user().ok()).flatten())?;
     let (key, csr_der) = new_key()?;
     let ttl_seconds = args.ttl.map_or(0, |ttl| u32::try_from(ttl.as_secs().max(1)).unwrap_or(u32::MAX));
     let mut request =
@@ -100,7 +99,7 @@ pub(crate) async fn run(
     let chain = certificates_to_pem(&chain_der.into_iter().map(CertificateDer::from).collect::<Vec<_>>());
     let context = context::save_sign_in(&path, &name, context, (&chain, &Zeroizing::new(key.serialize_pem())))?;
     wait_until_known(&context).await;
-    let user = renewal::user(&context)?.spiffe.id().to_owned();
+    let user = context.user()?.spiffe.id().to_owned();
     let expires = renewal::certificate_expiry(&context).unwrap_or_default().to_string();
     let scope = if clusters.is_empty() { "the whole fleet".to_owned() } else { clusters.join(", ") };
     let message = plain(&format!("context/{name}: signed in as {user}, {role} of {scope}, until {expires}"));

@@ -4,4 +4,3 @@ pub(crate) mod args;
 pub(crate) mod node;
 pub(crate) mod output;
 pub(crate) mod rollout;
-pub(crate) mod timeline;

@@ -1,12 +1,13 @@
 //! `muster node`: approves, denies, retries, removes, locks and adopts nodes.
 
 mod adopt;
-mod approve;
+pub(crate) mod approve;
 pub(crate) mod approve_known;
 mod approve_new;
 pub(crate) mod args;
 pub(crate) mod critical_path;
 mod import;
+pub(crate) mod logs;
 pub(crate) mod output;
 mod recognised;
 mod remove;
@@ -15,22 +16,20 @@ mod retry;
 mod wipe_disk;
 
 pub(crate) use muster_health::show::is_being_removed;
-use recognised::Fingerprints;
 pub(crate) use recognised::{RecognisedMachine, recognised_machines};
 
 use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 use strum::{EnumString, IntoStaticStr};
 
-use crate::args::{LabelQuery, NodeArgs, NodeCommand};
 use crate::client::{Client, Session, request_id};
+use crate::common_args::values::has_labels;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::show;
-use crate::{
-    command::{describe, get},
-    maintenance::node,
-};
+use crate::maintenance::node;
+use crate::node::args::{NodeArgs, NodeCommand};
+use crate::node::output::shown_phase;
+use crate::show::{self, node_name};
 
 /// An action that takes a node and a reason. Its string form is the subcommand name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
@@ -120,10 +119,10 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let (action, args) = match command {
-        NodeCommand::List(args) => return get::run(&args, session, cluster, console).await,
+        NodeCommand::List(_) => return Err(Failure::new(Exit::Failed, "internal error: `muster get` lists nodes")),
         NodeCommand::Describe { node } => {
             let node = session.node(&node, cluster).await?;
-            return describe::describe_node(&node, session, console).await.map(|()| Exit::Done);
+            return output::describe_node(&node, session, console).await.map(|()| Exit::Done);
         }
         NodeCommand::Approve(args) if args.matching || args.returned => {
             return approve_known::run(&args, session, cluster, console).await;
@@ -182,7 +181,7 @@ async fn apply_action(
 fn confirm_nodes(verb: &str, nodes: &[Node], yes: bool, console: &mut Console) -> Result<(), Failure> {
     let all = nodes.iter().map(|node| {
         let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
-        format!("{} ({}, {}{only})", node.id, show::label(node), show::shown_phase(node))
+        format!("{} ({}, {}{only})", node.id, show::label(node), shown_phase(node))
     });
     console.confirm(&plain(&format!("{verb} {}?", all.collect::<Vec<_>>().join(", "))), yes)
 }
@@ -231,10 +230,6 @@ pub(crate) async fn select_nodes(
     Ok(nodes)
 }
 
-pub(crate) fn has_labels(node: &Node, query: Option<&LabelQuery>) -> bool {
-    query.is_none_or(|query| node.facts.as_ref().is_some_and(|facts| query.matches(&facts.labels)))
-}
-
 /// Prints that a machine was approved, with its node name.
 fn approved(node: &Node, console: &mut Console) -> Result<(), Failure> {
     let name = if node.name.is_empty() { String::new() } else { format!(" as {}", plain(&node.name)) };
@@ -243,7 +238,7 @@ fn approved(node: &Node, console: &mut Console) -> Result<(), Failure> {
 
 /// Prints the outcome of an action on a node.
 fn changed(node: &Node, action: &str, console: &mut Console) -> Result<(), Failure> {
-    let name = plain(&show::node_name(node));
+    let name = plain(&node_name(node));
     console.print_result("Node", node, &name, &format!("{name} {action}"))
 }
 

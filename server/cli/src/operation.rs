@@ -7,9 +7,9 @@ use clap::Subcommand;
 use muster_proto::admin::v1::{GetOperationRequest, ListOperationsRequest, Operation, OperationRequest};
 
 use crate::client::{Session, request_id};
-use crate::command::get::{Item as _, show};
 use crate::console::{Console, plain};
 use crate::exit::Failure;
+use crate::show::listing::{Item as _, show};
 pub(crate) use output::{node_progress, requester, state};
 pub(crate) use wait::{finish, follow, require_success, watch};
 

@@ -13,18 +13,23 @@ use muster_trust::Pin;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde::Serialize;
 
-use crate::args::{
-    ApproveServerArgs, CreateServerTokenArgs, FinishServerUpgradeArgs, Format, ListServersArgs, RemoveServerArgs,
-    ServerArgs, ServerCommand, ServerTokenCommand, TransferLeaderArgs,
-};
+use crate::backup::args::OpenBackupArgs;
+use crate::backup::{self, OpenedBackup};
 use crate::client::{Session, request_id};
-use crate::command::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
-use crate::command::fingerprint::{Applicant, confirm_fingerprint};
-use crate::command::get;
-use crate::console::{Console, Document, plain};
-use crate::exit::{Exit, Failure, optional};
+use crate::common_args::Format;
+use crate::console::{Console, Document, optional, plain};
+use crate::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+use crate::fingerprint::{Applicant, confirm_fingerprint};
 use crate::muster_token::MusterToken;
-use crate::show;
+use crate::server::args::{
+    ApproveServerArgs, CreateServerTokenArgs, FinishServerUpgradeArgs, InitServerArgs, ListServersArgs,
+    RemoveServerArgs, ServerArgs, ServerCommand, ServerTokenCommand, TransferLeaderArgs,
+};
+use crate::server::output::server_name;
+use crate::server::output::voters::Voters;
+use crate::show::{self, listing};
 
 /// The hint shown when removing a server fails because the fleet has no quorum.
 const NO_QUORUM_HINT: &str = "muster status; if quorum is permanently lost, this command cannot remove servers: stop a surviving voter and \
@@ -70,13 +75,13 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
             listed.answered_by, listed.applied_index
         )
     });
-    let warning = show::Voters::from_servers(&listed.items).warning();
+    let warning = Voters::from_servers(&listed.items).warning();
     let messages = if console.format == Format::Table { messages(&listed.items) } else { Vec::new() };
     match console.format {
         // Print the whole response, which includes the responding server and whether a quorum
         // confirmed it.
         Format::Json | Format::Yaml => console.document(&Document::new("ServerList", &listed))?,
-        Format::Name | Format::Table | Format::Wide => get::show(&listed.items, false, console)?,
+        Format::Name | Format::Table | Format::Wide => listing::show(&listed.items, false, console)?,
     }
     let upgrade = (!listed.upgrade.is_empty()).then(|| plain(&listed.upgrade));
     messages.iter().chain(&warning).chain(&upgrade).for_each(|message| console.info(message));
@@ -99,7 +104,7 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
     let request = ListServersRequest { server: 0, stale: false, removed: false };
     // The promotion is already recorded, so a failure to list the servers is ignored.
     let listed = session.call(async |client| client.servers().list_servers(request).await).await;
-    let warning = listed.ok().and_then(|listed| show::Voters::after_promotion(&listed.items, args.id).warning());
+    let warning = listed.ok().and_then(|listed| Voters::after_promotion(&listed.items, args.id).warning());
     warning.iter().for_each(|message| console.info(message));
     console.next("muster server list shows when it becomes a voter");
     Ok(())
@@ -277,6 +282,20 @@ async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failur
 
 /// Prints the outcome of an action on a server.
 fn changed(server: &Server, outcome: &str, console: &mut Console) -> Result<(), Failure> {
-    let name = show::server_name(server);
+    let name = server_name(server);
     console.print_result("Server", server, &name, &format!("{name} {outcome}"))
+}
+
+/// Returns the backup that `muster server init` restores, if any.
+pub(crate) fn backup_for_init(
+    args: &InitServerArgs,
+    environment: &Environment,
+    console: &mut Console,
+) -> Result<Option<OpenedBackup>, Failure> {
+    match &args.restore {
+        Some(source) => backup::for_restore(source, &args.open, environment, console).map(Some),
+        None if args.open == OpenBackupArgs::default() => Ok(None),
+        // Ignoring them would create a new fleet in place of the one to restore.
+        None => Err(Failure::new(Exit::Usage, "the options for a backup need --restore SOURCE")),
+    }
 }

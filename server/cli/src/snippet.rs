@@ -1,6 +1,7 @@
 //! `muster snippet`: prints configuration for the boot loaders and provisioning tools that start
 //! machines.
 
+pub(crate) mod args;
 mod boot;
 pub(crate) mod dnsmasq;
 mod system;
@@ -10,14 +11,14 @@ use muster_proto::admin::v1::ListClustersRequest;
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-use crate::args::{DnsmasqArgs, SnippetArgs, SnippetKind};
 use crate::client::Session;
-use crate::command::enrolment::EnrolmentEndpoint;
-use crate::command::pin::read_file;
-use crate::console::Console;
+use crate::console::{Console, read_file};
+use crate::enrolment::EnrolmentEndpoint;
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 use crate::show;
+use crate::snippet::args::{SnippetArgs, SnippetKind};
+use crate::snippet::dnsmasq::DnsmasqArgs;
 
 /// Maximum token file size in bytes.
 const TOKEN_FILE_MAX: u64 = 4096;

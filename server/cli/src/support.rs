@@ -10,8 +10,9 @@ mod secrets;
 
 use serde::Serialize;
 
-use crate::args::{Globals, SupportArgs};
+use crate::common_args::Globals;
 use crate::console::{Console, Document, Table};
+use crate::doctor::args::SupportArgs;
 use crate::doctor::host::HostInspection;
 use crate::doctor::{self, Diagnosis};
 use crate::environment::Environment;

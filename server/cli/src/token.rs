@@ -7,14 +7,13 @@ pub(crate) mod output;
 use muster_model::{Admission, names::check_subdomain};
 use muster_proto::admin::v1::{Cluster, CreateTokenRequest, RenewTokenRequest, RevokeTokenRequest, Token};
 
-use crate::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 use crate::client::{Session, request_id};
-use crate::command::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
-use crate::command::get;
-use crate::console::{Console, format_timestamp, plain};
-use crate::exit::{Exit, Failure, optional};
+use crate::console::{Console, format_timestamp, optional, plain};
+use crate::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
+use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
-use crate::show;
+use crate::show::{self, listing};
+use crate::token::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 
 pub(super) fn validate_args(command: &TokenCommand) -> Result<(), Failure> {
     let TokenCommand::Create(args) = command else { return Ok(()) };
@@ -36,7 +35,7 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     match command {
         TokenCommand::Create(args) => create(&args, session, cluster, console).await?,
-        TokenCommand::List => get::show(&session.tokens(cluster.unwrap_or_default()).await?, false, console)?,
+        TokenCommand::List => listing::show(&session.tokens(cluster.unwrap_or_default()).await?, false, console)?,
         TokenCommand::Revoke(args) => revoke(&args, session, console).await?,
         TokenCommand::Renew(args) => renew(&args, session, console).await?,
     }
@@ -144,5 +143,5 @@ fn changed(token: Token, outcome: &str, console: &mut Console) -> Result<(), Fai
     if console.is_human_readable() {
         return console.data(&format!("token/{} {outcome}", plain(&token.id)));
     }
-    get::show(&[token], true, console)
+    listing::show(&[token], true, console)
 }

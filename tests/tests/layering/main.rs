@@ -6,6 +6,7 @@
 mod agent;
 mod connections;
 mod graph;
+mod modules;
 mod rust;
 
 use std::collections::BTreeSet;

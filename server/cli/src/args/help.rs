@@ -3,7 +3,7 @@
 //! Every new command needs an entry in [`GROUPS`] and a line in `examples.txt`. Tests enforce both
 //! and parse every example.
 
-use clap::{Arg, Command, CommandFactory as _};
+use clap::{Command, CommandFactory as _};
 
 use super::Cli;
 
@@ -54,12 +54,6 @@ pub(crate) fn options() -> String {
     let globals = all.get_arguments().filter(|option| option.is_global_set()).cloned();
     let page = Command::new("muster").disable_help_flag(true).args(globals).help_template("{all-args}");
     page.next_line_help(false).render_help().to_string()
-}
-
-/// Adapts the arguments of `muster get` for `muster node list`: makes `kind` a hidden option that
-/// defaults to `nodes`.
-pub(crate) fn default_to_nodes(kind: Arg) -> Arg {
-    kind.long("kind").hide(true).required(false).default_value("nodes")
 }
 
 fn add_examples(command: Command, parent: &str) -> Command {

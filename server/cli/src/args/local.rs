@@ -1,4 +1,4 @@
-//! Arguments of commands that mostly run without a server: serve, demo, storage, pin, snippet,
+//! Arguments of commands that mostly run without a server: serve, demo, storage, pin,
 //! completion, manual, version and help.
 
 use std::path::PathBuf;
@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
-use super::{BackupKeyArgs, DnsmasqArgs};
+use crate::backup::args::{StoppedArgs, StoppedBackupArgs};
 
 /// Arguments of `muster serve`.
 #[derive(Debug, Clone, Args)]
@@ -80,32 +80,6 @@ pub enum StorageCommand {
     ForceNewCluster(ForceNewClusterArgs),
 }
 
-/// Options that locate a stopped server's data.
-#[derive(Debug, Clone, Args)]
-pub struct StoppedArgs {
-    /// Server configuration file [default: /etc/muster/server.toml, if it exists]
-    // Shares its clap ID with the global `--config`, and so overrides that option here.
-    #[arg(long, value_name = "FILE")]
-    pub config: Option<PathBuf>,
-    /// Data directory to use instead of the configured one
-    #[arg(long, value_name = "DIR")]
-    pub data_dir: Option<PathBuf>,
-}
-
-/// Arguments of `muster storage backup`.
-#[derive(Debug, Clone, Args)]
-pub struct StoppedBackupArgs {
-    /// Backup file to create; an existing file is never overwritten
-    #[arg(value_name = "FILE")]
-    pub file: PathBuf,
-    /// The key file or passphrase that protects the backup.
-    #[command(flatten)]
-    pub key: BackupKeyArgs,
-    /// The stopped server to back up.
-    #[command(flatten)]
-    pub server: StoppedArgs,
-}
-
 /// Arguments of `muster storage force-new-cluster`.
 #[derive(Debug, Clone, Args)]
 pub struct ForceNewClusterArgs {
@@ -123,75 +97,6 @@ pub struct PinArgs {
     /// PEM file with one or more certificates; - for standard input
     #[arg(value_name = "FILE.crt")]
     pub file: PathBuf,
-}
-
-/// The kinds of configuration that `muster snippet` prints.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum SnippetKind {
-    /// Shell command that installs the agent on a machine that already runs Linux
-    Shell,
-    /// Kernel parameters for an image that includes the agent
-    KernelArgs,
-    /// Complete dnsmasq configuration for network boot, as DHCP or proxyDHCP server
-    Dnsmasq,
-    /// Lines for an iPXE script
-    Ipxe,
-    /// Lines for a GRUB network boot menu entry
-    Grub,
-    /// Cloud-config for NoCloud, or for MAAS and Metal3 user data
-    CloudInit,
-    /// Ignition configuration
-    Ignition,
-    /// Commands that build an initramfs containing the agent
-    Dracut,
-    /// QEMU options that pass the settings to a VM as systemd credentials
-    Credentials,
-    /// Ansible playbook tasks
-    Ansible,
-    /// Matchbox profile
-    Matchbox,
-    /// User data for a Tinkerbell Hardware object
-    Tinkerbell,
-    /// Foreman provisioning snippet
-    Foreman,
-    /// Terraform locals for resources that boot machines
-    Terraform,
-}
-
-/// Arguments of `muster snippet`.
-#[derive(Debug, Args)]
-pub struct SnippetArgs {
-    /// Kind of snippet to print
-    #[arg(value_enum)]
-    pub kind: SnippetKind,
-    /// File with an enrolment token to embed; - for standard input
-    ///
-    /// Without a token, machines wait for approval.
-    #[arg(long, value_name = "FILE")]
-    pub token_file: Option<PathBuf>,
-    /// Not supported, because other local users can read command-line arguments; use --token-file
-    #[arg(long, hide = true, value_name = "TOKEN")]
-    pub token: Option<String>,
-    /// Role that the machine requests; requesting a role does not grant it
-    #[arg(long, value_parser = ["worker", "control-plane"])]
-    pub role: Option<String>,
-    /// The options of the `dnsmasq` snippet.
-    #[command(flatten)]
-    pub dnsmasq: DnsmasqArgs,
-}
-
-/// Arguments of `muster dashboard`.
-#[derive(Debug, Args)]
-pub struct DashboardArgs {
-    /// Port to listen on at 127.0.0.1; 0 selects a free port
-    #[arg(long, default_value_t = 0)]
-    pub port: u16,
-    /// Print a sign-in link for another device, such as a phone
-    ///
-    /// The link works once and expires after 10 minutes. It requires a server with a `[dashboard]`
-    /// section in its configuration.
-    #[arg(long, conflicts_with = "port")]
-    pub link: bool,
 }
 
 /// Arguments of `muster completion`.

@@ -1,70 +1,10 @@
 //! Arguments of the read-only commands: get, describe, wait, events and logs.
 
-use clap::{Args, ValueEnum, builder::PossibleValuesParser};
+use clap::{Args, builder::PossibleValuesParser};
 use muster_model::unit_log::Unit;
 use strum::VariantArray as _;
 
-use super::values::{self, Condition, LabelQuery, Subject};
-
-/// A resource kind that `muster get` can list.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Kind {
-    /// Nodes, and machines pending approval.
-    #[value(alias = "node", alias = "no")]
-    Nodes,
-    /// Kubernetes clusters.
-    #[value(alias = "cluster")]
-    Clusters,
-    /// Pools of all clusters.
-    #[value(alias = "pool")]
-    Pools,
-    /// Enrolment and bootstrap tokens, without their secrets.
-    #[value(alias = "token")]
-    Tokens,
-    /// Locks that serialise cluster operations, with the nodes that hold or wait for them.
-    #[value(alias = "lock")]
-    Locks,
-    /// Muster servers.
-    #[value(alias = "server")]
-    Servers,
-    /// Events that record changes and failures in the fleet.
-    #[value(alias = "event", alias = "ev")]
-    Events,
-}
-
-/// Arguments of `muster get`.
-#[derive(Debug, Args)]
-pub struct GetArgs {
-    /// Resource kind to list
-    #[arg(value_enum)]
-    pub kind: Kind,
-    /// Show only this resource: name, ID, or ID prefix of at least 8 characters
-    ///
-    /// Nodes can also be selected by their self-reported hostname or serial number.
-    pub id: Option<String>,
-    /// Label selector, e.g. rack=r1,zone!=b,disk; node labels are self-reported
-    #[arg(short = 'l', long, value_name = "LABELS", value_parser = LabelQuery::parse)]
-    pub selector: Option<LabelQuery>,
-    /// Show only nodes of this pool, including those pending approval
-    #[arg(long, value_name = "POOL")]
-    pub pool: Option<String>,
-    /// Show only nodes with this role
-    #[arg(long, value_parser = ["worker", "control-plane"])]
-    pub role: Option<String>,
-    /// Show only nodes in this phase, e.g. Ready or PendingApproval
-    #[arg(long, value_name = "PHASE")]
-    pub phase: Option<String>,
-    /// Watch for changes after listing
-    #[arg(short, long)]
-    pub watch: bool,
-}
-
-impl GetArgs {
-    /// Returns arguments that list all resources of `kind`, without filters or a watch.
-    pub(crate) fn all(kind: Kind) -> Self {
-        Self { kind, id: None, selector: None, pool: None, role: None, phase: None, watch: false }
-    }
-}
+use crate::common_args::values::{self, Condition, Subject};
 
 /// Arguments of `muster describe`.
 #[derive(Debug, Args)]

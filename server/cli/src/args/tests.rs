@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::CommandFactory as _;
 
 use super::*;
+use crate::common_args::values;
 
 fn parse(line: &str) -> Result<Cli, clap::Error> {
     Cli::try_parse_from(std::iter::once("muster").chain(line.split_whitespace()))

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use crate::args::values;
+use crate::common_args::values;
 
 /// Subcommands of `muster audit`.
 #[derive(Debug, Subcommand)]

@@ -136,3 +136,29 @@ pub struct RestoreArgs {
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
 }
+
+/// Options that locate a stopped server's data.
+#[derive(Debug, Clone, Args)]
+pub struct StoppedArgs {
+    /// Server configuration file [default: /etc/muster/server.toml, if it exists]
+    // Shares its clap ID with the global `--config`, and so overrides that option here.
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// Data directory to use instead of the configured one
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: Option<PathBuf>,
+}
+
+/// Arguments of `muster storage backup`.
+#[derive(Debug, Clone, Args)]
+pub struct StoppedBackupArgs {
+    /// Backup file to create; an existing file is never overwritten
+    #[arg(value_name = "FILE")]
+    pub file: PathBuf,
+    /// The key file or passphrase that protects the backup.
+    #[command(flatten)]
+    pub key: BackupKeyArgs,
+    /// The stopped server to back up.
+    #[command(flatten)]
+    pub server: StoppedArgs,
+}

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use muster_secrets::backup::BackupKey;
 use muster_trust::Pin;
 
-use crate::args::{BackupKeyArgs, CreateBackupKeyArgs, Globals};
+use crate::backup::args::{BackupKeyArgs, CreateBackupKeyArgs};
+use crate::common_args::Globals;
 use crate::console::Console;
 use crate::context;
 use crate::environment::Environment;

@@ -10,7 +10,7 @@ use muster_secrets::backup::Receipt;
 use muster_trust::Pin;
 use serde::Serialize;
 
-use crate::args::{ListBackupsArgs, OpenBackupArgs, S3Args};
+use crate::backup::args::{ListBackupsArgs, OpenBackupArgs, S3Args};
 use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, Document, Items, Table, age, format_timestamp, plain, timestamp};
 use crate::exit::{Exit, Failure};

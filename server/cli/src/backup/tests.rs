@@ -6,8 +6,9 @@ use muster_secrets::backup::{ArchiveInput, Counts};
 
 use super::key;
 use super::*;
-use crate::args::{BackupCommand, Cli, Command, Format};
+use crate::args::{BackupCommand, Cli, Command};
 use crate::client::testing::{Fake, World, mk_session};
+use crate::common_args::Format;
 use crate::console::testing::{Written, mk_console, mk_terminal};
 
 struct BackupFixture {

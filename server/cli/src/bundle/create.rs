@@ -170,7 +170,7 @@ pub(crate) fn run(args: &Args, environment: &Environment, console: &mut Console)
     let (cluster, added) = images::read_inputs(args, console)?;
     let (mut releases, mut own_kubeadm) = (Release::all(args), Release::kubeadm_for_this_host(args)?);
     if let Some(path) = &args.checksums {
-        let content = crate::command::pin::read_file(path, CHECKSUMS_BYTES_MAX, console)?;
+        let content = crate::console::read_file(path, CHECKSUMS_BYTES_MAX, console)?;
         let text = String::from_utf8_lossy(&content);
         releases.iter_mut().chain([&mut own_kubeadm]).try_for_each(|release| release.pin(&text))?;
     }

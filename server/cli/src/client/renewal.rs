@@ -24,7 +24,7 @@ use crate::exit::{Exit, Failure};
 /// Fails if the certificate has expired. The error explains how to get a new one.
 pub(crate) fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Failure> {
     // An unreadable certificate is reported later, when it is needed.
-    let Ok(peer) = user(context) else { return Ok(()) };
+    let Ok(peer) = context.user() else { return Ok(()) };
     let end = expiry_of(&peer);
     if now <= end {
         return Ok(());
@@ -49,7 +49,7 @@ pub(crate) fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Fa
 
 /// Returns the expiry time of the client certificate, or `None` if it cannot be read.
 pub(crate) fn certificate_expiry(context: &Context) -> Option<Timestamp> {
-    user(context).ok().as_ref().map(expiry_of)
+    context.user().ok().as_ref().map(expiry_of)
 }
 
 fn expiry_of(peer: &Peer) -> Timestamp {
@@ -60,7 +60,7 @@ fn expiry_of(peer: &Peer) -> Timestamp {
 /// is printed, but does not fail the command.
 pub(crate) async fn renew_if_due(context: &Context, session: &Session, console: &mut Console) {
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or_default();
-    let Ok(peer) = user(context) else { return };
+    let Ok(peer) = context.user() else { return };
     if now_ms < peer.renew_at_ms() {
         return;
     }
@@ -81,7 +81,7 @@ pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, F
         let why = format!("{} also holds the key, so it is never changed", context.certificate.display());
         return Err(Failure::new(Exit::Invalid, why).with_next("have an administrator add a new user: muster user add"));
     }
-    let before = user(context)?;
+    let before = context.user()?;
     let request = RenewUserRequest { request_id: request_id(), csr_der: csr_for_key_file(&context.key)? };
     let issued = session.call(async |client| client.users().renew_user(request.clone()).await).await?;
     let chain: Vec<CertificateDer<'_>> = issued.chain_der.into_iter().map(CertificateDer::from).collect();
@@ -95,16 +95,6 @@ pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, F
     files::replace(&context.certificate, 0o644, certificates_to_pem(&chain).as_bytes())
         .map_err(|error| failed(&context.certificate, &error))?;
     Ok(after.not_after_ms)
-}
-
-/// Returns the user identity in the context's client certificate.
-///
-/// # Errors
-/// Fails if the certificate cannot be read.
-pub(crate) fn user(context: &Context) -> Result<Peer, Failure> {
-    let chain = CertificateDer::pem_file_iter(&context.certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let chain = chain.map_err(|error| failed(&context.certificate, &error))?;
-    Peer::from_certificates(&chain).map_err(|error| failed(&context.certificate, &error))
 }
 
 /// Creates a PKCS#10 certificate signing request for the key stored at `key`.

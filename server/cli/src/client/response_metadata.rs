@@ -5,6 +5,7 @@ use tonic::metadata::MetadataMap;
 
 use super::address;
 use crate::console::span;
+use crate::context::ResponseMetadata;
 
 /// Metadata key for the comma-separated URLs of all voters.
 const SERVERS_KEY: &str = "muster-servers";
@@ -14,18 +15,6 @@ const REMOVED_KEY: &str = "muster-removed-servers";
 const UNCONFIRMED_KEY: &str = "muster-unconfirmed-ms";
 /// Maximum number of server URLs accepted from a response.
 const SERVERS_MAX: usize = 64;
-
-/// The metadata of one response.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ResponseMetadata {
-    /// The URLs of the voting servers. Empty if the response did not list them, or if the response
-    /// may be stale.
-    pub(crate) servers: Vec<String>,
-    /// The servers that were removed from the fleet, each as `FLEET_ID/SERVER_ID`. Removal is
-    /// permanent, so this list is valid even in a stale response.
-    pub(crate) removed: Vec<String>,
-    pub(crate) unconfirmed_ms: Option<u64>,
-}
 
 impl ResponseMetadata {
     pub(super) fn from_metadata(metadata: &MetadataMap) -> Self {

@@ -12,12 +12,11 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-use super::response_metadata::ResponseMetadata;
 use super::{address, connect};
 #[cfg(test)]
-use crate::args::Globals;
+use crate::common_args::Globals;
 use crate::console::StderrHandle;
-use crate::context;
+use crate::context::{self, ResponseMetadata};
 #[cfg(test)]
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};

@@ -15,7 +15,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::Session;
 use super::testing::{Fake, World};
-use crate::args::Globals;
+use crate::common_args::Globals;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 

@@ -16,8 +16,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::sources::Sources;
-use crate::command::pin::read_file;
-use crate::console::{Console, plain};
+use crate::console::{Console, plain, read_file};
 use crate::exit::{Exit, Failure};
 use crate::show;
 

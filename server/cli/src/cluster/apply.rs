@@ -9,10 +9,12 @@ use serde::Serialize;
 use super::gitops::Input;
 use super::node_tokens::{Enrolment, NodeTokens};
 use super::{add_machines_hint, addons::Addons, print_new_cluster};
-use crate::args::{ApplyArgs, DiffArgs, Format};
 use crate::client::{Session, request_id};
+use crate::cluster::args::{ApplyArgs, DiffArgs};
+use crate::common_args::Format;
 use crate::console::{Console, Document, plain};
 use crate::exit::{Exit, Failure, REASON_KEY};
+use crate::maintenance::output::rollout_plan;
 use crate::maintenance::rollout;
 use crate::{operation, show};
 
@@ -174,7 +176,7 @@ async fn review_plan(
     response.changes.iter().for_each(|change| console.warn(&format!("  {}", plain(change))));
     *printed = Printed { plan: true, notes: response.notes.iter().map(|note| plain(note)).collect() };
     printed.notes.iter().for_each(|note| console.warn(note));
-    console.warn(&show::rollout_plan(&name, plan));
+    console.warn(&rollout_plan(&name, plan));
     if let Err(blocked) = rollout::check_blockers(plan) {
         print_document(&response, &[], console)?;
         return Err(blocked);
@@ -231,7 +233,7 @@ fn show_outcome(
             console.data(&format!("  {}", plain(change)))?;
         }
         if let Some(plan) = response.plan.as_ref().filter(|plan| !plan.unchanged) {
-            console.data(&show::rollout_plan(&name, plan))?;
+            console.data(&rollout_plan(&name, plan))?;
         }
     }
     let notes = response.notes.iter().map(|note| plain(note));

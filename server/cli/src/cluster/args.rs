@@ -1,4 +1,4 @@
-//! Arguments of `muster cluster`, `muster join-command` and `muster etcd`.
+//! Arguments of `muster cluster` and `muster join-command`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,7 +7,8 @@ use clap::{Args, Subcommand};
 use muster_kubeadm::controller_rbac::Subject;
 use muster_model::{Admission, CsrApproval};
 
-use crate::args::values;
+use crate::common_args::values;
+use crate::etcd_backup::args::SnapshotCommand;
 
 /// Subcommands of `muster cluster`.
 #[derive(Debug, Subcommand)]
@@ -90,7 +91,7 @@ pub enum ClusterCommand {
     /// Run the command again to continue a rotation that has stopped.
     RotateCa(crate::ca_rotation::RotateCaArgs),
     /// Upgrade Kubernetes on all nodes, after confirming the plan, and wait
-    Upgrade(crate::args::UpgradeArgs),
+    Upgrade(crate::maintenance::args::UpgradeArgs),
     /// Pause rollouts, reboots and drains; those in progress run to completion
     Pause {
         /// Cluster name or ID; optional if there is only one cluster
@@ -126,56 +127,6 @@ pub enum ClusterCommand {
         /// Skip the confirmation prompt
         #[arg(short, long)]
         yes: bool,
-    },
-}
-
-/// Subcommands of `muster cluster snapshot`.
-#[derive(Debug, Subcommand)]
-pub enum SnapshotCommand {
-    /// Take an etcd snapshot now and wait until the servers have stored it
-    Take {
-        /// Cluster name or ID
-        name: String,
-        /// Control plane node that takes the snapshot [default: the next in turn]
-        #[arg(long)]
-        node: Option<String>,
-        /// Copy the node's etcd data even if its member has no quorum or is not running
-        #[arg(long, requires = "node")]
-        without_quorum: bool,
-    },
-    /// List etcd snapshots and the servers that hold a copy
-    List {
-        /// Cluster name or ID
-        name: String,
-    },
-    /// Keep a snapshot until it is unpinned
-    Pin {
-        /// Cluster name or ID
-        name: String,
-        /// Snapshot number
-        number: u64,
-    },
-    /// Let a pinned snapshot expire, even the one from before the last upgrade
-    Unpin {
-        /// Cluster name or ID
-        name: String,
-        /// Snapshot number
-        number: u64,
-    },
-    /// Export a snapshot, with its keys and configuration, for a manual restore
-    ///
-    /// The archive is unencrypted, unless --key-file or --passphrase-file encrypts it with age.
-    Export {
-        /// Cluster name or ID
-        name: String,
-        /// Tar archive to create (mode 0600); an existing file is never overwritten
-        file: PathBuf,
-        /// Snapshot number [default: the newest that is not suspect]
-        #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
-        number: Option<u64>,
-        /// The key file or passphrase that encrypts the archive.
-        #[command(flatten)]
-        key: crate::args::BackupKeyArgs,
     },
 }
 
@@ -327,7 +278,7 @@ pub struct ApplyArgs {
     pub resource_version: Option<String>,
     /// The options of the rollout that the file starts.
     #[command(flatten)]
-    pub rollout: crate::args::RolloutArgs,
+    pub rollout: crate::maintenance::args::RolloutArgs,
 }
 
 /// Arguments of `muster cluster diff`.
@@ -363,41 +314,4 @@ pub struct JoinCommandArgs {
     /// Write the command to this new file (mode 0600) instead of printing it
     #[arg(long, value_name = "FILE")]
     pub to: Option<std::path::PathBuf>,
-}
-
-/// Subcommands of `muster etcd`.
-#[derive(Debug, Clone, Subcommand)]
-pub enum EtcdCommand {
-    /// List etcd members with their role and health, as last observed by Muster
-    List(EtcdArgs),
-    /// Remove an etcd voter or learner, unless etcd would lose quorum
-    Remove(RemoveEtcdMemberArgs),
-}
-
-/// Arguments of `muster etcd list`.
-#[derive(Debug, Clone, Args)]
-pub struct EtcdArgs {
-    /// Cluster name [default: the value of --cluster, or the only cluster]
-    #[arg(value_name = "CLUSTER")]
-    pub name: Option<String>,
-}
-
-/// Arguments of `muster etcd remove`.
-#[derive(Debug, Clone, Args)]
-pub struct RemoveEtcdMemberArgs {
-    /// Cluster name
-    #[arg(value_name = "CLUSTER")]
-    pub name: String,
-    /// Member ID or a unique prefix, as shown by `muster etcd list`
-    #[arg(value_name = "MEMBER")]
-    pub member: String,
-    /// Reason for the removal, recorded in the event log
-    #[arg(long)]
-    pub reason: Option<String>,
-    /// Skip the confirmation prompt
-    #[arg(short, long)]
-    pub yes: bool,
-    /// Succeed if the member does not exist
-    #[arg(long)]
-    pub ignore_not_found: bool,
 }

@@ -10,8 +10,8 @@ use muster_proto::admin::v1::CreateClusterRequest;
 
 use super::addons::Addons;
 use super::{add_machines_hint, print_new_cluster, with_name_conflict_hint};
-use crate::args::CreateArgs;
 use crate::client::{Session, request_id};
+use crate::cluster::args::CreateArgs;
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
 

@@ -5,10 +5,10 @@ use muster_kubeadm::rbac::renewals_command;
 use muster_proto::admin::v1::{Cluster, DeleteClusterRequest, Node, Token, token::State as TokenState};
 use muster_proto::enrolment::v1::Phase;
 
-use crate::args::DeleteClusterArgs;
 use crate::client::{Session, request_id};
-use crate::console::{Console, plain};
-use crate::exit::{Exit, Failure, optional};
+use crate::cluster::args::DeleteClusterArgs;
+use crate::console::{Console, optional, plain};
+use crate::exit::{Exit, Failure};
 use crate::show;
 
 pub(crate) async fn run(args: &DeleteClusterArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {

@@ -12,8 +12,7 @@ use super::addons::Addons;
 use super::sources::{SourceDirs, Sources};
 use super::{file, managed_files};
 use crate::client::Session;
-use crate::command::pin::read_file;
-use crate::console::{Console, json_pretty, plain};
+use crate::console::{Console, json_pretty, plain, read_file};
 use crate::exit::{Exit, Failure};
 use crate::show;
 

@@ -12,10 +12,9 @@ use zeroize::Zeroizing;
 use super::create::check_settings;
 use super::file;
 use super::{add_machines_hint, warn, with_name_conflict_hint};
-use crate::args::{CredentialsArgs, ImportArgs};
 use crate::client::{Session, request_id};
-use crate::command::pin::read_file;
-use crate::console::{Console, plain};
+use crate::cluster::args::{CredentialsArgs, ImportArgs};
+use crate::console::{Console, plain, read_file};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
@@ -224,7 +223,7 @@ mod tests {
     use muster_secrets::pki::{ClusterPki, KeyAlgorithm};
 
     use super::*;
-    use crate::args::Format;
+    use crate::common_args::Format;
     use crate::console::testing::{mk_console, noon};
 
     fn mk_directory() -> tempfile::TempDir {

@@ -10,10 +10,10 @@ use muster_proto::admin::v1::NodeToken;
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-use crate::args::Format;
 use crate::client::Session;
-use crate::command::enrolment::EnrolmentEndpoint;
+use crate::common_args::Format;
 use crate::console::{Console, plain};
+use crate::enrolment::EnrolmentEndpoint;
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 

@@ -1,17 +1,22 @@
 //! Formatting of clusters.
 
-pub(crate) mod condition;
 pub(crate) mod pool;
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use muster_model::ClusterSpec;
-use muster_proto::admin::v1::{AddonStatus, Cluster};
+use muster_proto::admin::v1::{AddonStatus, Cluster, Kind, ListEventsRequest, put};
 
-use crate::console::{Table, age, format_timestamp, plain};
-use crate::show::{Columns, Fields, cluster_name, endpoint, etcd_problem, etcd_table};
-use crate::{certificate_renewal, maintenance, show};
+use crate::client::Session;
+use crate::console::{Console, Table, age, format_timestamp, plain};
+use crate::etcd::output::{etcd_problem, etcd_table};
+use crate::etcd_backup::output::snapshot_summary;
+use crate::exit::Failure;
+use crate::show::condition::{self, health};
+use crate::show::listing::Item;
+use crate::show::{Columns, Fields, cluster_name, endpoint, render_description, spec};
+use crate::{certificate_renewal, maintenance};
 
 const COLUMNS: Columns =
     Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN", narrow: 7 };
@@ -61,7 +66,7 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
                 + &disconnected(cluster.control_planes_disconnected),
             ready(cluster.workers_ready, cluster.workers_desired) + &disconnected(cluster.workers_disconnected),
             age(cluster.created.as_ref(), now),
-            show::health(cluster),
+            health(cluster),
             cluster.id.clone(),
             cluster.origin.clone(),
             cluster.revision.to_string(),
@@ -86,11 +91,6 @@ fn disconnected(disconnected: u32) -> String {
 /// Formats the numbers of ready, desired and disconnected nodes.
 fn count(are_ready: u32, wanted: u32, are_disconnected: u32) -> String {
     format!("{} ready{}", ready(are_ready, wanted), disconnected(are_disconnected))
-}
-
-/// Returns the cluster's spec, ignoring fields that this version of the CLI does not recognize.
-pub(crate) fn spec(cluster: &Cluster) -> ClusterSpec {
-    cluster.spec.as_ref().map(|spec| spec.read()).unwrap_or_default()
 }
 
 /// Returns the `muster kubeconfig` command for the cluster, or `None` if Muster cannot currently
@@ -151,7 +151,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("Pod subnet", spec.kubernetes.pod_subnet.clone())
         .add("Service subnet", spec.kubernetes.service_subnet.clone())
         .add("DNS domain", spec.kubernetes.dns_domain.clone())
-        .add("etcd snapshot", show::snapshot_summary(cluster, now))
+        .add("etcd snapshot", snapshot_summary(cluster, now))
         .add("Key algorithm", word(spec.key_algorithm))
         .add("Admission", word(spec.admission))
         .add("Revision", cluster.revision.to_string())
@@ -192,4 +192,52 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
     let items = pool::PoolItem::of_clusters(std::slice::from_ref(cluster));
     fields.table("Pools", &pool::pool_table(&items, true));
     fields
+}
+
+impl Item for Cluster {
+    const KIND: &'static str = "Cluster";
+    const LIST: &'static str = "ClusterList";
+    const WIDTHS: &'static [u16] = &[16, 8, 24, 14, 7, 5];
+    const WATCHED: Kind = Kind::Cluster;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Cluster(one) = item { vec![one] } else { Vec::new() }
+    }
+
+    fn name(&self) -> String {
+        format!("cluster/{}", cluster_name(self))
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        cluster_table(items, wide, now)
+    }
+}
+
+/// Prints the details of a cluster.
+pub(crate) async fn describe_cluster(
+    cluster: &Cluster,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let name = plain(&cluster_name(cluster));
+    let request = ListEventsRequest { cluster: name.clone(), ..ListEventsRequest::default() };
+    let screen =
+        render_description(cluster_fields(cluster, console.now()), request, &next_for(cluster), session, console)
+            .await?;
+    console.print_result("Cluster", cluster, &format!("cluster/{name}"), &screen)
+}
+
+fn next_for(cluster: &Cluster) -> String {
+    let name = cluster_name(cluster);
+    let short = |ready: u32, wanted: u32| ready < wanted;
+    if !cluster.initialised && cluster.control_planes_ready == 0 {
+        format!("boot machines with the output of `muster snippet`, then: muster get nodes --cluster {name} -w")
+    } else if short(cluster.control_planes_ready, cluster.control_planes_desired)
+        || short(cluster.workers_ready, cluster.workers_desired)
+    {
+        let kubectl = kubeconfig_command(cluster).map(|command| format!("; for kubectl: {command}"));
+        format!("muster get nodes --cluster {name}{}", kubectl.unwrap_or_default())
+    } else {
+        kubeconfig_command(cluster).unwrap_or_default()
+    }
 }

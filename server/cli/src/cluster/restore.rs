@@ -15,9 +15,9 @@ use muster_proto::enrolment::v1::Phase;
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Session, first_message, request_id};
-use crate::command::fingerprint::confirm_node_fingerprint;
 use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
+use crate::node::approve::confirm_node_fingerprint;
 use crate::{etcd_backup, operation, show};
 
 /// How long the servers may take to notice that a machine has lost power, or has reconnected. Kubernetes

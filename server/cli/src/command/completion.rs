@@ -10,13 +10,13 @@ use std::time::Duration;
 use clap::{ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
 use clap_complete::Shell;
 
-use crate::args::{Cli, CompletionArgs, Globals};
+use crate::args::{Cli, CompletionArgs};
 use crate::client::Session;
+use crate::common_args::Globals;
 use crate::console::Console;
-use crate::context;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use crate::show;
+use crate::{context, show};
 
 /// Timeout for fetching names.
 const NAMES_TIMEOUT: Duration = Duration::from_secs(1);

@@ -4,9 +4,12 @@ use muster_proto::admin::v1::{Cluster, ListEventsRequest, ListNodesRequest, Node
 
 use crate::args::{DescribeArgs, Subject};
 use crate::client::Session;
+use crate::cluster::output::describe_cluster;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::show::{self, Fields};
+use crate::node::output::describe_node;
+use crate::server::output::{server_fields, server_name};
+use crate::show::{self, render_description};
 
 /// The resource kinds that `muster describe` recognises. A single argument that matches one of them
 /// is treated as a kind, not as a resource name.
@@ -91,8 +94,8 @@ fn server_named(args: &DescribeArgs) -> Option<&str> {
 
 async fn describe_server(server: &Server, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListEventsRequest { server: server.id, ..ListEventsRequest::default() };
-    let screen = render_description(show::server_fields(server), request, &server.next, session, console).await?;
-    console.print_result("Server", server, &show::server_name(server), &screen)
+    let screen = render_description(server_fields(server), request, &server.next, session, console).await?;
+    console.print_result("Server", server, &server_name(server), &screen)
 }
 
 fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
@@ -103,59 +106,4 @@ fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
         (None, None) => Subject::from_kind_and_id(&args.kind, ""),
     };
     parsed.map_err(|message| Failure::new(Exit::Usage, message))
-}
-
-/// Prints the details of a node. Also used by `muster node describe`.
-pub(crate) async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let request = ListEventsRequest { node: node.id.clone(), ..ListEventsRequest::default() };
-    let screen =
-        render_description(show::node_fields(node, console.now()), request, &node.next, session, console).await?;
-    console.print_result("Node", node, &show::node_name(node), &screen)
-}
-
-/// Prints the details of a cluster. Also used by `muster cluster describe`.
-pub(crate) async fn describe_cluster(
-    cluster: &Cluster,
-    session: &Session,
-    console: &mut Console,
-) -> Result<(), Failure> {
-    let name = plain(&show::cluster_name(cluster));
-    let request = ListEventsRequest { cluster: name.clone(), ..ListEventsRequest::default() };
-    let screen =
-        render_description(show::cluster_fields(cluster, console.now()), request, &next_for(cluster), session, console)
-            .await?;
-    console.print_result("Cluster", cluster, &format!("cluster/{name}"), &screen)
-}
-
-/// Renders the output of `muster describe`: a resource's fields, its recent events and a suggested
-/// next command. Returns an empty string for machine-readable formats.
-async fn render_description(
-    mut fields: Fields,
-    request: ListEventsRequest,
-    next: &str,
-    session: &Session,
-    console: &Console,
-) -> Result<String, Failure> {
-    if !console.is_human_readable() {
-        return Ok(String::new());
-    }
-    let events = session.events(&request).await?;
-    show::add_recent_events(&mut fields, &events, console.now());
-    let next = if next.is_empty() { String::new() } else { format!("Next: {}\n", plain(next)) };
-    Ok(fields.render() + &next)
-}
-
-fn next_for(cluster: &Cluster) -> String {
-    let name = show::cluster_name(cluster);
-    let short = |ready: u32, wanted: u32| ready < wanted;
-    if !cluster.initialised && cluster.control_planes_ready == 0 {
-        format!("boot machines with the output of `muster snippet`, then: muster get nodes --cluster {name} -w")
-    } else if short(cluster.control_planes_ready, cluster.control_planes_desired)
-        || short(cluster.workers_ready, cluster.workers_desired)
-    {
-        let kubectl = show::kubeconfig_command(cluster).map(|command| format!("; for kubectl: {command}"));
-        format!("muster get nodes --cluster {name}{}", kubectl.unwrap_or_default())
-    } else {
-        show::kubeconfig_command(cluster).unwrap_or_default()
-    }
 }

@@ -2,15 +2,15 @@
 
 use std::{cell::Cell, ops::ControlFlow};
 
-use muster_proto::admin::v1::{FollowLogsRequest, ListEventsRequest, LogLine, ReadUnitLogRequest};
+use muster_proto::admin::v1::{ListEventsRequest, LogLine, ReadUnitLogRequest};
 
-use super::get::{self, WatchPrinter};
-use crate::{
-    args::{EventsArgs, Format, LogsArgs},
-    client::{Session, clear_unknown_reason},
-    console::{Console, Document, format_timestamp, json_line, plain, yaml},
-    exit::{Exit, Failure},
-};
+use crate::args::{EventsArgs, LogsArgs};
+use crate::client::{Session, clear_unknown_reason};
+use crate::common_args::Format;
+use crate::console::{Console, Document, format_timestamp, json_line, plain, yaml};
+use crate::exit::{Exit, Failure};
+use crate::node::logs::open_log;
+use crate::show::listing::{self, WatchPrinter};
 
 pub(crate) async fn run(
     args: &EventsArgs,
@@ -32,7 +32,7 @@ pub(crate) async fn run(
     if args.watch {
         return watch(request, session, console).await;
     }
-    get::show(&session.events(&request).await?, false, console)?;
+    listing::show(&session.events(&request).await?, false, console)?;
     Ok(Exit::Done)
 }
 
@@ -85,18 +85,6 @@ pub(super) async fn logs(
         console.next("on the machine: journalctl -u muster-agent");
     }
     Ok(Exit::Done)
-}
-
-/// Opens the log of a unit on a machine, or the output of its jobs if `request` names no unit.
-pub(crate) async fn open_log(
-    request: ReadUnitLogRequest,
-    session: &Session,
-) -> Result<tonic::Streaming<LogLine>, Failure> {
-    if !request.unit.is_empty() {
-        return session.call(async |client| client.nodes().read_unit_log(request.clone()).await).await;
-    }
-    let request = FollowLogsRequest { node: request.node, no_follow: !request.follow };
-    session.call(async |client| client.nodes().follow_logs(request.clone()).await).await
 }
 
 fn show_line(line: &LogLine, console: &mut Console) -> Result<(), Failure> {

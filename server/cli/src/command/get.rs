@@ -1,21 +1,20 @@
 //! `muster get`: lists and watches resources.
 
-mod listing;
-
 use std::collections::BTreeMap;
 
 use muster_proto::admin::v1::{ListEventsRequest, ListLocksRequest, ListNodesRequest, Server, WatchRequest};
 
-pub(crate) use listing::{Item, WatchPrinter, show};
-
 use super::{events, phase};
-use crate::args::{GetArgs, Kind, ListServersArgs};
+use crate::args::ListServersArgs;
 use crate::client::{RetryPolicy, Session, Update, Watch, retry_until_reachable};
 use crate::cluster::add_machines_hint;
+use crate::cluster::output::pool::PoolItem;
+use crate::common_args::{GetArgs, Kind};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::server;
-use crate::show::{PoolItem, label};
+use crate::show::label;
+use crate::show::listing::{self, WatchPrinter, show};
 
 pub(crate) async fn run(
     args: &GetArgs,

@@ -46,7 +46,7 @@ fn exit_codes() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::args::Format;
+    use crate::common_args::Format;
     use crate::console::testing::mk_console;
 
     fn help(topic: &[&str]) -> Result<String, Failure> {

@@ -5,8 +5,9 @@ use std::time::Duration;
 use muster_model::names::check_subdomain;
 use muster_proto::admin::v1::CreateJoinCommandRequest;
 
-use crate::args::{Format, JoinCommandArgs};
+use crate::args::JoinCommandArgs;
 use crate::client::{Session, request_id};
+use crate::common_args::Format;
 use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;

@@ -1,13 +1,14 @@
 //! `muster status`, which summarises fleet health and reflects it in the exit code, and `muster
 //! version`.
 
+pub(crate) mod output;
+
 use muster_proto::admin::v1::Status;
 use serde::Serialize;
 
 use crate::client::Session;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::show;
 use crate::verdict::{self, Outage, Verdict};
 
 /// The JSON and YAML output of `status`: the server's response, if any, and the health verdict.
@@ -26,16 +27,16 @@ pub(crate) async fn run(session: &Session, console: &mut Console) -> Result<Exit
             // The returned error contains the details.
             let verdict = Outage::Silent("").verdict(None);
             let answer = StatusOutput { status: None, verdict: &verdict };
-            console.print_result("Status", &answer, "", &show::verdict_text(&verdict))?;
+            console.print_result("Status", &answer, "", &output::verdict_text(&verdict))?;
             return Err(Failure { exit: Exit::Unreachable, ..failure });
         }
         Err(failure) => return Err(failure),
     };
-    let top = show::verdict_text(&verdict) + "\n";
-    let screen = top + &show::status_fields(&status, console.now()).render();
+    let top = output::verdict_text(&verdict) + "\n";
+    let screen = top + &output::status_fields(&status, console.now()).render();
     let answer = StatusOutput { status: Some(&status), verdict: &verdict };
     console.print_result("Status", &answer, &format!("server/{}", status.server_id), &screen)?;
-    Ok(show::status_exit(&status, &verdict))
+    Ok(output::status_exit(&status, &verdict))
 }
 
 #[derive(Serialize)]

@@ -18,12 +18,12 @@ use muster_model::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 use muster_proto::admin::v1::{Cluster, Node, Status};
 use muster_proto::enrolment::v1::Phase;
 
-use super::enrolment::testing::PIN;
 use super::{call, validate_args};
 use crate::args::Cli;
 use crate::client::Session;
 use crate::client::testing::{Fake, World, mk_session};
 use crate::console::testing::{Written, ago, mk_console, mk_terminal, noon};
+use crate::enrolment::testing::PIN;
 use crate::exit::{Exit, Failure};
 
 /// The outcome and captured output of a command.

@@ -10,14 +10,19 @@ use muster_proto::admin::v1::{ListServersRequest, Rollout, Server, server::State
 use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray;
 
-use crate::args::{Condition, Globals, Subject, WaitArgs};
+use crate::args::{Condition, Subject, WaitArgs};
 use crate::client::{RetryPolicy, Session, Update, Watch, one_node};
+use crate::cluster::output::{kubeconfig_command, running_version};
+use crate::common_args::Globals;
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::maintenance::rollout;
 use crate::node::critical_path::CriticalPath;
+use crate::node::output::shown_phase;
+use crate::operation;
+use crate::show::condition::condition_summary;
+use crate::show::{self, node_name};
 use crate::verdict::disconnected_reason;
-use crate::{operation, show};
 
 /// The default timeout of `muster wait`, long enough for machines to boot from the network.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -119,8 +124,8 @@ fn parse_type<T: VariantArray + Copy + Into<&'static str>>(text: &str) -> Result
 /// healthy, or as `Err` if it is unhealthy or not reported yet.
 fn check(all: &[muster_proto::admin::v1::Condition], kind: &'static str) -> Result<String, String> {
     match show::find_condition(all, kind) {
-        Some(condition) if show::is_healthy(condition) => Ok(show::condition_summary(condition)),
-        Some(condition) => Err(show::condition_summary(condition)),
+        Some(condition) if show::is_healthy(condition) => Ok(condition_summary(condition)),
+        Some(condition) => Err(condition_summary(condition)),
         // The servers omit this condition when there is no drift.
         None if kind == <&str>::from(ClusterCondition::Drifted) && !all.is_empty() => Ok("no drift".to_owned()),
         None if kind == <&str>::from(NodeCondition::DiskDegraded) && !all.is_empty() => Ok("not degraded".to_owned()),
@@ -143,7 +148,7 @@ impl NodeGoal {
         match self {
             // The last reported phase of a disconnected machine may be stale.
             Self::Phase(phase) if node.phase() == phase && (phase != Phase::Ready || node.disconnected.is_none()) => {
-                Ok(format!(" is {}", show::shown_phase(node)))
+                Ok(format!(" is {}", shown_phase(node)))
             }
             Self::Phase(_) => Err(progress_of(node)),
             Self::Healthy(kind) => check(&node.conditions, kind.into()).map(|summary| format!(": {summary}")),
@@ -192,7 +197,7 @@ async fn node(
                 let node = one_node(id, found.values().cloned().collect())?;
                 match goal.check(&node) {
                     Ok(result) => {
-                        let name = plain(&show::node_name(&node));
+                        let name = plain(&node_name(&node));
                         console.print_result("Node", &node, &name, &format!("{name}{result}"))?;
                         // This call only provides a hint, so its failure does not affect the
                         // result.
@@ -200,7 +205,7 @@ async fn node(
                             && goal == NodeGoal::Phase(Phase::Ready)
                             && let Ok(cluster) = session.cluster(&node.cluster).await
                         {
-                            console.next(&show::kubeconfig_command(&cluster).unwrap_or_default());
+                            console.next(&kubeconfig_command(&cluster).unwrap_or_default());
                         }
                         return Ok(());
                     }
@@ -220,7 +225,7 @@ fn has_been_ready(node: &Node) -> bool {
 
 /// Formats a node's progress, such as `n1: JoiningEtcd (reason)`.
 fn progress_of(node: &Node) -> String {
-    let text = format!("{}: {}", plain(show::label(node)), plain(&show::shown_phase(node)));
+    let text = format!("{}: {}", plain(show::label(node)), plain(&shown_phase(node)));
     let why = disconnected_reason(node).unwrap_or(&node.message);
     if why.is_empty() { text } else { format!("{text} ({})", plain(why)) }
 }
@@ -252,7 +257,7 @@ impl ClusterGoal<'_> {
         let (control_planes, workers) = match self {
             Self::Healthy(kind) => return healthy(kind),
             Self::Version(version) => {
-                let runs = format!("runs {}", plain(show::running_version(cluster)));
+                let runs = format!("runs {}", plain(running_version(cluster)));
                 return if cluster.running_version == version { Ok(runs) } else { Err(Pending::Condition(runs)) };
             }
             Self::Ready { control_planes: None, workers: None } => {
@@ -353,7 +358,7 @@ fn is_superseded<'a>(upgrade: &Rollout, nodes: impl Iterator<Item = &'a Node>) -
 fn print_reached(cluster: &Cluster, text: &str, is_simulated: bool, console: &mut Console) -> Result<(), Failure> {
     let name = plain(&format!("cluster/{}", show::cluster_name(cluster)));
     console.print_result("Cluster", cluster, &name, &format!("{name}{text}"))?;
-    console.next(&show::kubeconfig_command(cluster).filter(|_| !is_simulated).unwrap_or_default());
+    console.next(&kubeconfig_command(cluster).filter(|_| !is_simulated).unwrap_or_default());
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use comfy_table::{ColumnConstraint, Width, presets};
 
-use super::stderr::plain;
+use super::plain;
 
 /// Spaces between columns.
 const GAP: u16 = 3;

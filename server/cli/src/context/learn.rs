@@ -3,9 +3,20 @@
 
 use super::edit::{EditError, edit};
 use super::{Context, name_of, path_of};
-use crate::args::Globals;
-use crate::client::ResponseMetadata;
+use crate::common_args::Globals;
 use crate::environment::Environment;
+
+/// The metadata of one response.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct ResponseMetadata {
+    /// The URLs of the voting servers. Empty if the response did not list them, or if the response
+    /// may be stale.
+    pub(crate) servers: Vec<String>,
+    /// The servers that were removed from the fleet, each as `FLEET_ID/SERVER_ID`. Removal is
+    /// permanent, so this list is valid even in a stale response.
+    pub(crate) removed: Vec<String>,
+    pub(crate) unconfirmed_ms: Option<u64>,
+}
 
 /// Saves the lists of voters and removed servers from a response's `metadata` in the selected
 /// context. Puts `responder_url`, the server that responded, first among the voters. Returns

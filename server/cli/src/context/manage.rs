@@ -9,30 +9,35 @@ use zeroize::Zeroizing;
 
 use super::edit::{EditError, edit};
 use super::{Config, Context, choose, current, invalid, name_of, read};
-use crate::args::Globals;
-use crate::client::{Session, renewal};
+use crate::common_args::Globals;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
 /// Name of the configuration file in a directory created by `muster user add`.
 const IN_DIRECTORY: &str = "config.toml";
 
-/// Imports a user's credentials directory as the context `name` into the file at `path`, copying
+/// Reads the context in a user's credentials directory.
+///
+/// # Errors
+/// Fails if the directory has no valid configuration file.
+pub(crate) fn in_directory(directory: &Path) -> Result<Context, Failure> {
+    current(&directory.join(IN_DIRECTORY))
+}
+
+/// Adds `imported` as the context `name` into the file at `path`, copying
 /// the key and certificate next to that file.
 ///
 /// Adding a context alongside others clears the current context, so that no user or script targets
 /// the wrong fleet by default.
 ///
 /// # Errors
-/// Fails if the directory is invalid, the name is taken and `replace` is not set, or a file cannot
+/// Fails if the name is taken and `replace` is not set, or a file cannot
 /// be written.
-pub(crate) fn add(path: &Path, name: &str, directory: &Path, replace: bool) -> Result<(), Failure> {
+pub(crate) fn add(path: &Path, name: &str, imported: &Context, replace: bool) -> Result<(), Failure> {
     muster_model::names::check_label(name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
-    let imported = current(&directory.join(IN_DIRECTORY))?;
-    Session::from_context(&imported, None)?;
     // The files are named after the key's fingerprint, so that a different key is never
     // overwritten.
-    let stem = format!("{name}-{}", hex::encode(&renewal::user(&imported)?.spki_fingerprint.as_bytes()[..8]));
+    let stem = format!("{name}-{}", hex::encode(&imported.user()?.spki_fingerprint.as_bytes()[..8]));
     let kept =
         Context { certificate: format!("{stem}.crt").into(), key: format!("{stem}.key").into(), ..imported.clone() };
     let config = if path.exists() { read(path)? } else { Config::default() };
@@ -97,10 +102,10 @@ pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> 
 /// This usually means that the user tried to switch fleets with `cp -r`, which nested the new
 /// directory inside the existing one instead of replacing it.
 pub(super) fn reject_nested_credentials_dir(path: &Path, config: &Config) -> Result<(), Failure> {
-    let fleet_of = |context: Context| Some(renewal::user(&context).ok()?.spiffe.fleet().to_owned());
+    let fleet_of = |context: Context| Some(context.user().ok()?.spiffe.fleet().to_owned());
     let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().resolve_paths(path)));
     let is_of_another = |directory: &Path| {
-        let fleet = current(&directory.join(IN_DIRECTORY)).ok().and_then(fleet_of);
+        let fleet = in_directory(directory).ok().and_then(fleet_of);
         fleet.is_some_and(|fleet| known().all(|known| known != fleet))
     };
     let mut entries = fs::read_dir(files::parent_dir(path)).into_iter().flatten().flatten().map(|entry| entry.path());

@@ -16,6 +16,7 @@ use zeroize::Zeroizing;
 
 use super::edit::edit;
 use super::{Config, Context, HOST_CONTEXT, invalid};
+use crate::environment::ServiceContext;
 use crate::exit::Failure;
 
 const CONFIG: &str = "config.toml";
@@ -26,25 +27,7 @@ const KEY: &str = "local.key";
 const DIGEST: &str = "source.sha256";
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
-/// The locations of the admin context that `muster.service` writes and of root's private copy of
-/// it.
-#[derive(Debug, Clone)]
-pub(crate) struct ServiceContext {
-    /// The runtime directory in which `muster.service` writes its admin context. Only root can
-    /// write to the parent directory.
-    source: PathBuf,
-    /// The directory for the root user's private copy of the context. Only root can read or write
-    /// it.
-    copy: PathBuf,
-}
-
 impl ServiceContext {
-    /// Returns the default directories for the admin context that `muster.service` writes and for
-    /// root's copy of it. Both are in `/run`, so the context's private key is never on disk.
-    pub(crate) fn packaged() -> Self {
-        Self { source: "/run/muster-user".into(), copy: "/run/muster-root".into() }
-    }
-
     /// Checks whether `muster.service` has written its admin context.
     pub(super) fn exists(&self) -> bool {
         self.source.join(CONFIG).symlink_metadata().is_ok()
@@ -133,8 +116,8 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     use super::*;
-    use crate::args::Globals;
-    use crate::client::ResponseMetadata;
+    use crate::common_args::Globals;
+    use crate::context::ResponseMetadata;
     use crate::context::{choose, config_exists, learn, own_file};
     use crate::environment::Environment;
 

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::manage::{insert, write};
 use super::{Config, Context, invalid, name_of, read};
-use crate::args::Globals;
+use crate::common_args::Globals;
 use crate::exit::{Exit, Failure};
 
 /// The name of a user's first context.

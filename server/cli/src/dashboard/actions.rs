@@ -17,9 +17,10 @@ use super::auth::Role;
 use super::machines::display_name;
 use super::notices::Notices;
 use crate::client::{Session, request_id};
-use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, create_token};
+use crate::enrolment::EnrolmentEndpoint;
 use crate::exit::{Exit, Failure};
-use crate::node::is_being_removed;
+use crate::node::{NodeAction, is_being_removed};
+use crate::token::{approval_note, create_token};
 
 /// Capacity of the action queue. Users start one action at a time.
 const QUEUE_CAPACITY: usize = 16;

@@ -8,8 +8,8 @@ use super::auth::Role;
 use super::cache::Records;
 use super::machines::display_name;
 use super::racks::natural_sort_key;
-use crate::command::{self, NodeAction, RecognisedMachine};
 use crate::console::plain;
+use crate::node::{NodeAction, RecognisedMachine};
 use crate::show;
 
 /// Maximum number of unrecognized machines offered for bulk approval. The rest appear after these
@@ -132,7 +132,7 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
 /// `excluded` on each machine that a user with `role` may not approve.
 pub(super) fn known(records: &Records, role: Role) -> Vec<RecognisedMachine<'_>> {
     let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
-    let mut all = command::recognised_machines(records.machines(), &specs, None);
+    let mut all = crate::node::recognised_machines(records.machines(), &specs, None);
     for known in all.iter_mut().filter(|known| !may_approve(known.machine, role)) {
         known.excluded.get_or_insert_with(|| "your role may not approve it".to_owned());
     }

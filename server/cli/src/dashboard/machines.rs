@@ -126,7 +126,7 @@ pub(super) const CLAIMS: &str = "Reported by the machine";
 pub(super) fn reported_facts(node: &Node) -> Vec<(&'static str, String)> {
     let facts = node.facts.iter().flat_map(|facts| facts.rows());
     let preflight = node.preflight.iter().flat_map(|report| report.rows());
-    printable(facts.chain(preflight).chain(crate::show::certificate_rows(node)))
+    printable(facts.chain(preflight).chain(crate::certificate_renewal::output::certificate_rows(node)))
 }
 
 /// Drops rows with an empty value, and escapes control and invisible characters in the rest.

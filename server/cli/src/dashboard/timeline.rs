@@ -4,6 +4,8 @@
 //! By default, the chart shows how the machines joined their cluster. During an upgrade, reboot or
 //! drain, and for a day afterwards, it shows the steps of that operation instead.
 
+pub(super) mod maintenance;
+
 use std::collections::BTreeMap;
 
 use muster_proto::admin::v1::{Cluster, Node, PhaseTime};
@@ -11,7 +13,6 @@ use muster_proto::enrolment::v1::Phase;
 
 use super::cache::Records;
 use super::machines::{display_name, now_ms};
-use crate::maintenance::timeline;
 use crate::node::critical_path::CriticalPath;
 use crate::show;
 
@@ -94,8 +95,8 @@ impl TimelineChart {
         let has_started = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
         let is_selected = |it: &&Cluster| cluster.is_empty() || show::cluster_name(it) == cluster;
         let upgrades: Vec<Timeline> =
-            records.clusters.values().filter(is_selected).filter_map(timeline::of_cluster).collect();
-        let turns = records.machines().filter(has_started).flat_map(timeline::of_node);
+            records.clusters.values().filter(is_selected).filter_map(maintenance::of_cluster).collect();
+        let turns = records.machines().filter(has_started).flat_map(maintenance::of_node);
         let stages = upgrades.iter().flat_map(|row| &row.bars).map(|bar| bar.from);
         let since = turns.map(|bar| bar.from).chain(stages).min().unwrap_or_default();
         let timelines = records.machines().filter(has_started).map(|node| (node, bars_since(node, since)));
@@ -117,7 +118,7 @@ impl TimelineChart {
         period: &std::ops::RangeInclusive<u64>,
         rows_max: usize,
     ) -> Option<Self> {
-        let all = nodes.iter().map(|node| (*node, timeline::of_node(node)));
+        let all = nodes.iter().map(|node| (*node, maintenance::of_node(node)));
         let all: Vec<_> = all.filter(|(_, bars)| bars.first().is_some_and(|bar| period.contains(&bar.from))).collect();
         let count = all.len();
         Self::new(sample_rows(all, rows_max), count, RowAlignment::Clock)
@@ -125,7 +126,7 @@ impl TimelineChart {
 
     /// Builds the chart for one machine.
     pub(super) fn for_node(node: &Node) -> Option<Self> {
-        let since = timeline::of_node(node).first().map_or(0, |bar| bar.from);
+        let since = maintenance::of_node(node).first().map_or(0, |bar| bar.from);
         Self::new(vec![Timeline { name: display_name(node), bars: bars_since(node, since) }], 1, RowAlignment::OwnStart)
     }
 
@@ -205,7 +206,7 @@ pub(crate) fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
 fn bars_since(node: &Node, since: u64) -> Vec<Bar> {
     let phases = bars(&node.timeline).into_iter().filter(|bar| bar.to >= since);
     let mut all: Vec<Bar> = phases.map(|bar| Bar { from: bar.from.max(since), ..bar }).collect();
-    all.extend(timeline::of_node(node));
+    all.extend(maintenance::of_node(node));
     all.sort_by_key(|bar| bar.from);
     all
 }

@@ -12,7 +12,8 @@ use super::{Diagnosis, Finding, Severity, SkippedCheck, truncated_list};
 use crate::client::reach::{Connection, Reachability};
 use crate::console::span;
 use crate::exit::{Exit, Failure};
-use crate::show::{Voters, label};
+use crate::server::output::voters::Voters;
+use crate::show::label;
 use crate::verdict::{self, Kind, Outage, Problem, Verdict};
 
 const DAY_S: i64 = 86_400;

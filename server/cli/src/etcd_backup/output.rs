@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Cluster, EtcdSnapshot};
 
 use crate::console::{Table, age, format_timestamp};
+use crate::show::listing::Item;
 
 /// Builds the table for `cluster snapshot list`.
 pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Table {
@@ -55,4 +56,17 @@ pub(crate) fn snapshot_summary(cluster: &Cluster, now: Timestamp) -> String {
         None => "none".to_owned(),
     };
     if all.problem.is_empty() { newest } else { format!("{newest}; {}", all.problem) }
+}
+
+impl Item for EtcdSnapshot {
+    const KIND: &'static str = "EtcdSnapshot";
+    const LIST: &'static str = "EtcdSnapshotList";
+
+    fn name(&self) -> String {
+        format!("snapshot/{}", self.number)
+    }
+
+    fn table(items: &[Self], _: bool, now: Timestamp) -> Table {
+        snapshot_table(items, now)
+    }
 }

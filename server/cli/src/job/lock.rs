@@ -2,10 +2,10 @@
 
 use muster_proto::admin::v1::ReleaseLockRequest;
 
-use crate::args::ReleaseLockArgs;
 use crate::client::{Session, request_id};
 use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
+use crate::job::args::ReleaseLockArgs;
 
 pub(crate) async fn free(
     args: &ReleaseLockArgs,

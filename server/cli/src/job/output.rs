@@ -5,6 +5,7 @@ use muster_proto::admin::v1::{Job, job::State};
 
 use crate::console::{CellColour, Table, age};
 use crate::show::Columns;
+use crate::show::listing::Item;
 
 const COLUMNS: Columns = Columns { all: "ID NODE KIND STATE AGE EVIDENCE AFTER LOCK", narrow: 6 };
 
@@ -27,4 +28,17 @@ pub(crate) fn job_table(jobs: &[Job], wide: bool, now: Timestamp) -> Table {
             .highlight("STATE", (job.state() == State::Failed).then_some(CellColour::Bad));
     }
     table
+}
+
+impl Item for Job {
+    const KIND: &'static str = "";
+    const LIST: &'static str = "JobList";
+
+    fn name(&self) -> String {
+        format!("job/{}", self.id)
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        job_table(items, wide, now)
+    }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::args::values;
+use crate::common_args::values;
 
 /// Arguments of `muster kubeconfig`.
 #[derive(Debug, Args)]

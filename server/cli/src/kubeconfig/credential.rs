@@ -150,7 +150,7 @@ impl Source<'_> {
     }
 
     fn user(&self) -> Result<String, Failure> {
-        Ok(renewal::user(self.context)?.spki_fingerprint.to_string())
+        Ok(self.context.user()?.spki_fingerprint.to_string())
     }
 
     fn path(&self) -> PathBuf {

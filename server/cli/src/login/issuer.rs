@@ -9,8 +9,7 @@ use muster_proto::admin::v1::{
 use serde::Deserialize;
 
 use crate::client::{Session, request_id};
-use crate::command::pin::read_file;
-use crate::console::{Console, Document, Table, plain};
+use crate::console::{Console, Document, Table, plain, read_file};
 use crate::exit::{Exit, Failure};
 
 const FILE_BYTES_MAX: u64 = 1 << 20;

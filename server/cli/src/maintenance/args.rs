@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use muster_proto::admin::v1::{DrainOptions, RolloutOptions};
 
-use crate::args::values::{self, LabelQuery};
+use crate::common_args::values::{self, LabelQuery};
 
 const DRAIN_HEADING: &str = "Drain options (default: the pool's settings)";
 

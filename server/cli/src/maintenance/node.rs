@@ -7,12 +7,14 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase;
 
-use crate::args::{MaintainedNodes, MaintenanceCommand};
 use crate::client::{Session, request_id};
+use crate::common_args::values::has_labels;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::show::{self, step};
-use crate::{node, operation};
+use crate::maintenance::args::{MaintainedNodes, MaintenanceCommand};
+use crate::maintenance::output::{api_outage, node_names};
+use crate::operation;
+use crate::show::{node_name, step};
 
 pub(crate) async fn run(
     command: MaintenanceCommand,
@@ -63,7 +65,7 @@ pub(crate) async fn run(
     let started = session.call(async |client| client.nodes().maintain_nodes(request.clone()).await).await?;
     for node in nodes.iter().filter(|_| action == Action::Skip) {
         let text = plain(&format!("node/{} skipped", node.name));
-        console.print_result("Node", node, &plain(&show::node_name(node)), &text)?;
+        console.print_result("Node", node, &plain(&node_name(node)), &text)?;
     }
     operation::finish(&started.items, which.no_wait, session, console).await
 }
@@ -100,7 +102,7 @@ async fn select_nodes(
         let (cluster, pool) = (session.chosen_cluster(cluster).await?.id, which.pool.clone().unwrap_or_default());
         let all = ListNodesRequest { cluster, pool, ..ListNodesRequest::default() };
         nodes = session.nodes(&all).await?;
-        nodes.retain(|node| node::has_labels(node, which.selector.as_ref()) && applies_to(action, node));
+        nodes.retain(|node| has_labels(node, which.selector.as_ref()) && applies_to(action, node));
     }
     nodes.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
     if nodes.is_empty() {
@@ -125,10 +127,10 @@ async fn confirm(
         Action::PatchRuntime => "Install the bundle's containerd and runc on",
         _ => action.as_str_name(),
     };
-    let mut question = format!("{verb} {}?", show::node_names(nodes.iter()));
+    let mut question = format!("{verb} {}?", node_names(nodes.iter()));
     let takes_down = action == Action::Drain || may_reboot(action);
     for plane in nodes.iter().filter(|node| takes_down && node.role == Role::ControlPlane.word()) {
-        match show::api_outage(&session.cluster(&plane.cluster).await?, plane) {
+        match api_outage(&session.cluster(&plane.cluster).await?, plane) {
             Some(outage) if yes => console.warn(&format!("warning: {outage}")),
             Some(outage) => question = format!("{question} {outage}"),
             None => {}

@@ -7,16 +7,17 @@ use std::path::Path;
 use muster_model::{maintenance::upgrade::NamedFile, release::VersionNumbers};
 use muster_proto::admin::v1::{MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease};
 
-use crate::args::{RolloutArgs, UpgradeArgs};
 use crate::client::{Session, first_message, request_id};
-use crate::cluster::file;
-use crate::command::pin::read_file;
-use crate::console::{Console, plain, plain_lines};
+use crate::console::{Console, plain, plain_lines, read_file};
 use crate::exit::{Exit, Failure};
+use crate::maintenance::args::{RolloutArgs, UpgradeArgs};
+use crate::maintenance::output::rollout_plan;
 use crate::{operation, show};
 
 /// The types of the operations that are rollouts.
 pub(crate) const TYPES: &[&str] = &["upgrade", "configuration-change", "ca-rotation"];
+/// The maximum size in bytes of a file that lists the files of releases.
+const FILES_BYTES_MAX: u64 = 4 << 20;
 
 type Files = BTreeMap<String, Vec<NamedFile>>;
 
@@ -38,11 +39,11 @@ pub(crate) async fn upgrade(
     let (plan, resource) = (plan(&request, session).await?, format!("cluster/{name}"));
     drop(spinner);
     if args.dry_run || !plan.blockers.is_empty() {
-        console.print_result("RolloutPlan", &plan, &resource, &show::rollout_plan(&name, &plan))?;
+        console.print_result("RolloutPlan", &plan, &resource, &rollout_plan(&name, &plan))?;
         return check_blockers(&plan);
     }
     if !plan.unchanged {
-        console.warn(&show::rollout_plan(&name, &plan));
+        console.warn(&rollout_plan(&name, &plan));
         console.confirm("Begin?", args.yes)?;
     }
     // Send an unchanged request too, because it updates the options of a running rollout.
@@ -91,7 +92,7 @@ fn with_v_prefix(version: &str) -> String {
 }
 
 fn read_files(path: &Path, console: &mut Console) -> Result<Files, Failure> {
-    let content = read_file(path, file::BYTES_MAX, console)?;
+    let content = read_file(path, FILES_BYTES_MAX, console)?;
     let files: Files = serde_saphyr::from_str(&String::from_utf8_lossy(&content)).map_err(|error| {
         Failure::new(Exit::Invalid, format!("{}: {error}", path.display()))
             .with_next("use this format for each version: v1.34.3: [{ name: kubeadm, url: https://…, sha256: … }, …]")

@@ -5,12 +5,13 @@ use muster_model::names::check_subdomain;
 use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, NameSuggestion, Node};
 
 use super::{approval, approved};
-use crate::args::ApproveArgs;
 use crate::client::Session;
-use crate::command::fingerprint::confirm_node_fingerprint;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::show;
+use crate::fingerprint::{Applicant, confirm_fingerprint};
+use crate::node::args::ApproveArgs;
+use crate::node::output::add_reported_facts;
+use crate::show::{self, Fields};
 
 pub(crate) async fn run(
     args: &ApproveArgs,
@@ -136,6 +137,24 @@ fn pool_of_role(cluster: &Cluster, role: &str) -> Result<String, Failure> {
         )
         .with_next("select one with --pool instead of --role")),
     }
+}
+
+/// Verifies the key fingerprint of a machine that is pending approval.
+///
+/// # Errors
+/// See [`confirm_fingerprint`].
+pub(crate) fn confirm_node_fingerprint(
+    node: &Node,
+    typed: Option<&str>,
+    yes: bool,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let mut fields = Fields::default();
+    fields.add("Node", node.id.clone()).add("Key fingerprint", node.key_fingerprint.clone());
+    add_reported_facts(&mut fields, node);
+    let refuse = format!("muster node deny {}", plain(&node.id));
+    let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
+    confirm_fingerprint(&applicant, typed, yes, console)
 }
 
 #[cfg(test)]

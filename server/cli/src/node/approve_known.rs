@@ -8,11 +8,10 @@ use muster_proto::admin::v1::{ApproveNodeRequest, ApproveNodesRequest, Node};
 
 use super::approved;
 use super::recognised::{Fingerprints, RecognisedMachine, partial_matches, recognised_machines};
-use crate::args::ApproveArgs;
 use crate::client::Session;
-use crate::command::pin::read_file;
-use crate::console::{Console, Table, plain};
+use crate::console::{Console, Table, plain, read_file};
 use crate::exit::{Exit, Failure};
+use crate::node::args::ApproveArgs;
 use crate::show;
 
 /// Maximum size in bytes of the file passed to `--fingerprints`. It allows for 10,000 machines.

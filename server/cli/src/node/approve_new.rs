@@ -9,11 +9,12 @@ use muster_proto::enrolment::v1::Phase;
 
 use super::approve::{TargetPool, target};
 use super::approve_known::{approve_each, read_fingerprints};
-use super::{Fingerprints, approval, has_labels};
-use crate::args::ApproveArgs;
+use super::{approval, recognised::Fingerprints};
 use crate::client::Session;
+use crate::common_args::values::has_labels;
 use crate::console::{Console, Table, plain};
 use crate::exit::{Exit, Failure};
+use crate::node::args::ApproveArgs;
 
 /// A pending machine, with the pool and name that it would get.
 struct Candidate {

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use ipnet::IpNet;
 
-use crate::args::help;
-use crate::args::values::LabelQuery;
+use crate::common_args::values::LabelQuery;
 
 const FORCE_HELP: &str =
     "Also evict Pods that are not managed by a controller; with --forget, allow the only control plane";
@@ -16,8 +15,8 @@ const FORCE_HELP: &str =
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     /// List nodes (same as `muster get nodes`)
-    #[command(mut_arg("kind", help::default_to_nodes))]
-    List(crate::args::GetArgs),
+    #[command(mut_arg("kind", crate::common_args::default_to_nodes))]
+    List(crate::common_args::GetArgs),
     /// Show details of a node (same as `muster describe node`)
     Describe {
         /// Name, hostname, serial number, ID, or ID prefix of at least 8 characters
@@ -38,7 +37,7 @@ pub enum NodeCommand {
     Retry(RetryArgs),
     /// The maintenance commands.
     #[command(flatten)]
-    Maintain(crate::args::MaintenanceCommand),
+    Maintain(crate::maintenance::args::MaintenanceCommand),
     /// Remove nodes from their cluster: drain, leave etcd, reset the machine, delete the Node
     ///
     /// Prints a plan first. `muster node uncordon` cancels a removal until its drain has ended.
@@ -308,7 +307,7 @@ pub struct RemovalArgs {
     pub yes: bool,
     /// The options of the drain.
     #[command(flatten)]
-    pub drain: crate::args::DrainOptionArgs,
+    pub drain: crate::maintenance::args::DrainOptionArgs,
 }
 
 fn parse_network(text: &str) -> Result<IpNet, &'static str> {

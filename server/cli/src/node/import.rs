@@ -3,13 +3,12 @@
 
 use muster_proto::admin::v1::ApplyClusterRequest;
 
-use crate::args::{Format, ImportNodesArgs};
 use crate::client::{Session, request_id};
-use crate::command::pin::read_file;
-use crate::console::{Console, Document, plain};
+use crate::common_args::Format;
+use crate::console::{Console, Document, plain, read_file};
 use crate::exit::{Exit, Failure};
-use crate::inventory;
-use crate::show;
+use crate::node::args::ImportNodesArgs;
+use crate::{inventory, show};
 
 pub(crate) async fn run(
     args: &ImportNodesArgs,

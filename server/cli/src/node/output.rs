@@ -1,14 +1,22 @@
 //! Formatting of nodes.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use muster_model::{Facts, Preflight, condition::NodeCondition, enums::OsUpdates};
-use muster_proto::admin::v1::{Condition, Node, StepStatus, node::HealthProblem, node_maintenance::Step};
+use muster_proto::admin::v1::{
+    Condition, Kind, ListEventsRequest, Node, StepStatus, node::HealthProblem, node_maintenance::Step, put,
+};
 use muster_proto::enrolment::v1::Phase;
 
-use crate::console::{CellColour, Table, age, format_timestamp, plain, span, timestamp};
-use crate::show::{Columns, Fields, in_maintenance, label};
+use crate::certificate_renewal::output::certificate_rows;
+use crate::client::Session;
+use crate::console::{CellColour, Console, Table, age, format_timestamp, plain, span, timestamp};
+use crate::exit::Failure;
+use crate::show::condition::{self, condition_summary};
+use crate::show::listing::Item;
+use crate::show::{self, Columns, Fields, in_maintenance, label, node_name, render_description};
 use crate::verdict::disconnected_reason;
-use crate::{cluster::output::condition, show};
 
 const COLUMNS: Columns = Columns {
     all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT GENERATION \
@@ -32,7 +40,7 @@ fn message(node: &Node, now: Timestamp) -> String {
     match node.disconnected.as_ref().zip(disconnected_reason(node)) {
         Some((disconnected, reason)) => format!("disconnected for {}: {reason}", age(disconnected.since.as_ref(), now)),
         None => match (in_maintenance(node), failed_condition(node)) {
-            (None, Some(failed)) => format!("{}: {}", show::condition_summary(failed), failed.message),
+            (None, Some(failed)) => format!("{}: {}", condition_summary(failed), failed.message),
             (doing, _) => doing.unwrap_or(&node.message).to_owned(),
         },
     }
@@ -109,11 +117,6 @@ fn generation(node: &Node) -> String {
 pub(crate) fn other_host_name(node: &Node) -> String {
     let host = node.facts.as_ref().map(|facts| &facts.hostname);
     host.filter(|host| !node.name.is_empty() && **host != node.name).map(|host| plain(host)).unwrap_or_default()
-}
-
-/// Returns the node's resource name, `node/ID`.
-pub(crate) fn node_name(node: &Node) -> String {
-    format!("node/{}", node.id)
 }
 
 /// Formats a node's phase for display, such as `Ready`, `Ready (simulated)` or `Disconnected (was
@@ -241,7 +244,7 @@ fn certificate(node: &Node) -> String {
 pub(crate) fn add_reported_facts(fields: &mut Fields, node: &Node) {
     let title = format!("Reported by the machine (revision {})", node.facts_revision);
     let facts = node.facts.as_ref().map(|facts| (title, facts.rows()));
-    let rows = node.preflight.as_ref().map(|report| [report.rows(), show::certificate_rows(node)].concat());
+    let rows = node.preflight.as_ref().map(|report| [report.rows(), certificate_rows(node)].concat());
     let preflight = rows.map(|rows| ("Preflight".to_owned(), rows));
     for (title, rows) in facts.into_iter().chain(preflight) {
         fields.section(title);
@@ -289,3 +292,55 @@ fn timeline(fields: &mut Fields, node: &Node, now: Timestamp) {
 
 #[cfg(test)]
 mod tests;
+
+impl Item for Node {
+    const KIND: &'static str = "Node";
+    const LIST: &'static str = "NodeList";
+    const WIDTHS: &'static [u16] = &[16, 13, 21, 5, 7, 8];
+    const WATCHED: Kind = Kind::Node;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Node(one) = item { vec![one] } else { Vec::new() }
+    }
+
+    fn name(&self) -> String {
+        node_name(self)
+    }
+
+    fn label(&self) -> String {
+        format!("node/{}", label(self))
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        node_table(items, wide, now)
+    }
+
+    fn next(&self) -> &str {
+        &self.next
+    }
+
+    fn is_new_machine(&self) -> bool {
+        self.offer.is_some() && !self.has_duplicate_hardware && self.restorable_name.is_empty()
+    }
+
+    fn note(&self) -> Option<String> {
+        let is_special = |facts: &Facts| !facts.refused_token.is_empty() || !facts.was_node.is_empty();
+        let is_due =
+            self.has_duplicate_hardware || self.next.is_empty() || self.facts.as_deref().is_some_and(is_special);
+        let lacks_name = !self.pool.is_empty() && self.offer.as_ref().is_some_and(|offer| !offer.note.is_empty());
+        let is_due = is_due || self.has_caveat || lacks_name || self.matches_removed_node;
+        (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
+    }
+
+    /// Returns the labels that the machine reports.
+    fn labels(&self) -> BTreeMap<String, String> {
+        self.facts.as_ref().map(|facts| facts.labels.clone()).unwrap_or_default()
+    }
+}
+
+/// Prints the details of a node.
+pub(crate) async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let request = ListEventsRequest { node: node.id.clone(), ..ListEventsRequest::default() };
+    let screen = render_description(node_fields(node, console.now()), request, &node.next, session, console).await?;
+    console.print_result("Node", node, &node_name(node), &screen)
+}

@@ -4,11 +4,11 @@
 use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest, RemoveNodesRequest, RemoveNodesResponse};
 
 use super::{NodeAction, approval, change_each, changed, confirm_nodes, select_nodes};
-use crate::args::{NodeArgs, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs};
 use crate::client::{Client, Session, request_id};
-use crate::command::fingerprint::confirm_node_fingerprint;
-use crate::console::{Console, plain};
-use crate::exit::{Exit, Failure, optional};
+use crate::console::{Console, optional, plain};
+use crate::exit::{Exit, Failure};
+use crate::node::approve::confirm_node_fingerprint;
+use crate::node::args::{NodeArgs, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs};
 use crate::operation;
 
 /// Starts the removal of one node with the default options, and returns the node.

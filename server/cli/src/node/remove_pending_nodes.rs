@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use muster_proto::admin::v1::{Node, RemovePendingNodesRequest};
 
-use crate::args::RemoveNodeArgs;
 use crate::client::{Session, request_id};
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
+use crate::node::args::RemoveNodeArgs;
 
 pub(crate) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let waiting = session.pending_nodes().await?;

@@ -6,10 +6,11 @@ use muster_proto::admin::v1::{
 use muster_proto::enrolment::v1::Phase;
 
 use super::{NodeAction, call_for_each, changed, has_labels};
-use crate::args::RetryArgs;
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
+use crate::maintenance::output::node_names;
+use crate::node::args::RetryArgs;
 use crate::show;
 
 const RETRY: NodeAction = NodeAction::Retry;
@@ -27,7 +28,7 @@ pub(super) async fn run(
     }
     // Labels are self-reported, so the user must confirm which nodes they select.
     if args.selector.is_some() {
-        console.confirm(&format!("Retry {}?", show::node_names(nodes.iter())), args.yes)?;
+        console.confirm(&format!("Retry {}?", node_names(nodes.iter())), args.yes)?;
     }
     // A single node uses RetryNode, which approvers may call too.
     let is_batch = nodes.len() > 1;

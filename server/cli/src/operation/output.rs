@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Operation, operation::Outcome};
 
-use crate::command::get::Item;
 use crate::console::{CellColour, Table, age, format_timestamp};
+use crate::show::listing::Item;
 use crate::show::{Columns, Fields};
 
 const COLUMNS: Columns = Columns { all: "ID CLUSTER KIND NODES STATE AGE REQUESTER MESSAGE", narrow: 7 };

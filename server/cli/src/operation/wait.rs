@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use muster_proto::admin::v1::{GetOperationRequest, Operation, operation::Outcome};
 
 use crate::client::Session;
-use crate::command::get::Item as _;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
+use crate::show::listing::Item as _;
 
 /// How long an operation may be stopped for a transient reason before the wait fails.
 const TRANSIENT_TIMEOUT: Duration = Duration::from_secs(60);

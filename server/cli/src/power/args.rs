@@ -202,7 +202,7 @@ pub struct ReinstallArgs {
     pub trust_boot_network: bool,
     /// The options of the drain.
     #[command(flatten)]
-    pub drain: crate::args::DrainOptionArgs,
+    pub drain: crate::maintenance::args::DrainOptionArgs,
 }
 
 /// Arguments of `muster node fence`.

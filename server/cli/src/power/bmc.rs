@@ -5,10 +5,9 @@ use muster_proto::admin::v1::{BindBmcRequest, Bmc, BmcList, BmcRequest};
 use zeroize::Zeroizing;
 
 use super::args::{BmcCommand, CredentialArgs};
-use crate::args::Format;
 use crate::client::{Session, request_id};
-use crate::command::pin::read_file;
-use crate::console::{Console, Document, Table, plain};
+use crate::common_args::Format;
+use crate::console::{Console, Document, Table, plain, read_file};
 use crate::exit::{Exit, Failure};
 use crate::inventory;
 

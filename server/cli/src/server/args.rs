@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use crate::args::values;
+use crate::common_args::values;
 
 /// Subcommands of `muster server`.
 #[derive(Debug, Clone, Subcommand)]
@@ -78,7 +78,7 @@ pub struct InitServerArgs {
     pub restore: Option<PathBuf>,
     /// The options that select, verify and decrypt the backup.
     #[command(flatten)]
-    pub open: crate::args::OpenBackupArgs,
+    pub open: crate::backup::args::OpenBackupArgs,
 }
 
 /// Arguments of `muster server join`.

@@ -3,9 +3,10 @@
 pub(crate) mod voters;
 
 use jiff::Timestamp;
-use muster_proto::admin::v1::{Server, server::State as ServerState};
+use muster_proto::admin::v1::{Kind, Server, put, server::State as ServerState};
 
 use crate::console::{CellColour, Table, age, format_timestamp, span};
+use crate::show::listing::Item;
 use crate::show::{Columns, Fields};
 
 const COLUMNS: Columns = Columns {
@@ -108,5 +109,28 @@ fn until(server: &Server) -> String {
     match &server.certificate_not_after {
         Some(end) => format!("until {}", format_timestamp(Some(end))),
         None => String::new(),
+    }
+}
+
+impl Item for Server {
+    const KIND: &'static str = "Server";
+    const LIST: &'static str = "ServerList";
+    const WIDTHS: &'static [u16] = &[4, 20, 11, 7, 6, 8, 7, 7];
+    const WATCHED: Kind = Kind::Server;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Server(one) = item { vec![one] } else { Vec::new() }
+    }
+
+    fn name(&self) -> String {
+        server_name(self)
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        server_table(items, wide, now)
+    }
+
+    fn next(&self) -> &str {
+        &self.next
     }
 }

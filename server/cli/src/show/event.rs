@@ -1,10 +1,13 @@
 //! Formatting of events.
 
 use jiff::Timestamp;
-use muster_proto::admin::v1::{Event, event::Type};
+use muster_proto::admin::v1::{Event, ListEventsRequest, event::Type};
 
 use super::{Columns, Fields};
-use crate::console::{CellColour, Table, age};
+use crate::client::Session;
+use crate::console::{CellColour, Console, Table, age, plain};
+use crate::exit::Failure;
+use crate::show::listing::Item;
 
 const COLUMNS: Columns = Columns { all: "AGE TYPE REASON NODE MESSAGE SEQUENCE CLUSTER NODE-ID", narrow: 5 };
 
@@ -40,4 +43,36 @@ pub(crate) fn add_recent_events(fields: &mut Fields, events: &[Event], now: Time
     } else {
         fields.block(&event_table(last, false, now).render(false));
     }
+}
+
+impl Item for Event {
+    const KIND: &'static str = "Event";
+    const LIST: &'static str = "EventList";
+    const WIDTHS: &'static [u16] = &[6, 7, 22, 16];
+
+    fn name(&self) -> String {
+        format!("event/{}", self.sequence)
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        event_table(items, wide, now)
+    }
+}
+
+/// Renders the output of `muster describe`: a resource's fields, its recent events and a suggested
+/// next command. Returns an empty string for machine-readable formats.
+pub(crate) async fn render_description(
+    mut fields: Fields,
+    request: ListEventsRequest,
+    next: &str,
+    session: &Session,
+    console: &Console,
+) -> Result<String, Failure> {
+    if !console.is_human_readable() {
+        return Ok(String::new());
+    }
+    let events = session.events(&request).await?;
+    add_recent_events(&mut fields, &events, console.now());
+    let next = if next.is_empty() { String::new() } else { format!("Next: {}\n", plain(next)) };
+    Ok(fields.render() + &next)
 }

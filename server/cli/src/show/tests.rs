@@ -7,9 +7,14 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase;
 
-use super::*;
+use crate::cluster::output::pool::{PoolItem, lock_table, pool_table};
+use crate::cluster::output::{cluster_fields, cluster_table};
+use crate::command::status::output::{status_exit, status_fields};
 use crate::console::testing::{ago, noon};
 use crate::exit::Exit;
+use crate::show::condition::health;
+use crate::show::event::event_table;
+use crate::token::output::token_table;
 use muster_proto::admin::v1;
 
 fn now() -> Timestamp {

@@ -190,7 +190,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::args::SnippetArgs;
+    use crate::snippet::args::SnippetArgs;
 
     const PROXY: &str = "dnsmasq --proxy 192.0.2.7/24";
     const RANGE: &str = "dnsmasq --range 192.0.2.10-192.0.2.99 --router 192.0.2.1 --dns 192.0.2.2 --dns 192.0.2.3 \

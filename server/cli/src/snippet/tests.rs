@@ -5,7 +5,7 @@ use clap::Parser as _;
 use serde_json::Value;
 
 use super::*;
-use crate::command::enrolment::testing::{PIN, mk_endpoint, mk_endpoint_with_agents};
+use crate::enrolment::testing::{PIN, mk_endpoint, mk_endpoint_with_agents};
 
 fn mk_token() -> MusterToken {
     MusterToken::parse(&format!("mst-abcd1234-{}", "x".repeat(32))).unwrap()

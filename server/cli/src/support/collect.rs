@@ -15,15 +15,16 @@ use muster_proto::enrolment::v1::Phase;
 use serde::Serialize;
 
 use super::{Bundle, secrets};
-use crate::args::SupportArgs;
 use crate::client::Session;
 use crate::client::address::{self, host_and_port};
 use crate::client::reach::health_and_metrics;
 use crate::console::{Document, format_timestamp, json_pretty, plain};
+use crate::doctor::args::SupportArgs;
 use crate::doctor::host::{HostInspection, HostProbes};
 use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
-use crate::show::{Fields, add_reported_facts, label};
+use crate::node::output::add_reported_facts;
+use crate::show::{Fields, label};
 
 /// The `journalctl` option that limits how many log lines are collected.
 const LOG_LINES: &str = "--lines=10000";

@@ -2,7 +2,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use super::*;
-use crate::args::{DoctorArgs, Format};
+use crate::args::DoctorArgs;
+use crate::common_args::Format;
 use crate::console::testing::mk_console;
 
 fn mk_args(file: PathBuf) -> SupportArgs {

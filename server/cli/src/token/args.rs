@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use crate::args::values;
+use crate::common_args::values;
 
 /// Subcommands of `muster token`.
 #[derive(Debug, Subcommand)]

@@ -1,10 +1,13 @@
 //! Formatting of tokens. Only their public part is shown, never the secret.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
-use muster_proto::admin::v1::{Token, token::State as TokenState};
+use muster_proto::admin::v1::{Kind, Token, put, token::State as TokenState};
 
 use crate::console::{CellColour, Table, age, time_left};
 use crate::show::Columns;
+use crate::show::listing::Item;
 
 const COLUMNS: Columns =
     Columns { all: "ID KIND STATE IN-CLUSTER CLUSTER POOL NODE USES TTL ROLE NODE-ID AGE SELECTOR", narrow: 9 };
@@ -58,4 +61,27 @@ fn highlight(token: &Token) -> Option<CellColour> {
 /// record, for example because it is missing there.
 fn store_highlight(token: &Token) -> Option<CellColour> {
     ["missing", "foreign", "unsigned", "unreadable"].contains(&token.in_cluster.as_str()).then_some(CellColour::Bad)
+}
+
+impl Item for Token {
+    const KIND: &'static str = "";
+    const LIST: &'static str = "TokenList";
+    const WATCHED: Kind = Kind::Token;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Token(one) = item { vec![one] } else { Vec::new() }
+    }
+
+    fn name(&self) -> String {
+        format!("token/{}", self.id)
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        token_table(items, wide, now)
+    }
+
+    /// Returns the labels that a machine must report to use the token.
+    fn labels(&self) -> BTreeMap<String, String> {
+        muster_model::Selector::from_terms(&self.selector).map(|selector| selector.labels).unwrap_or_default()
+    }
 }

@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use super::{Args, cache, failed, releases};
-use crate::cluster::{addons::Addons, gitops::Input};
-use crate::command::pin::read_file;
-use crate::console::{Console, plain};
+use crate::cluster::addons::Addons;
+use crate::cluster::gitops::Input;
+use crate::console::{Console, plain, read_file};
 use crate::exit::{Exit, Failure};
 
 const ETCD: &str = "etcd";

@@ -1,14 +1,16 @@
 //! Formatting of pools and cluster locks. A cluster lock restricts an operation to one node at a
 //! time.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use muster_model::{Admission, Pool};
-use muster_proto::admin::v1::{Cluster, ClusterLock};
+use muster_proto::admin::v1::{Cluster, ClusterLock, Kind, put};
 use serde::Serialize;
 
 use crate::console::{CellColour, Table, age};
-use crate::show;
-use crate::show::Columns;
+use crate::show::listing::Item;
+use crate::show::{self, Columns};
 
 const COLUMNS: Columns =
     Columns { all: "CLUSTER NAME ROLE COUNT ADMISSION NAMED-NODES CERTIFICATES DISCOVERY MATCH", narrow: 6 };
@@ -91,4 +93,44 @@ pub(crate) fn lock_table(locks: &[ClusterLock], wide: bool, now: Timestamp) -> T
         table.row(LOCK_COLUMNS.cut(wide, cells));
     }
     table
+}
+
+impl Item for PoolItem {
+    const KIND: &'static str = "Pool";
+    const LIST: &'static str = "PoolList";
+    const WATCHED: Kind = Kind::Cluster;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Cluster(one) = item { Self::of_clusters(&[one]) } else { Vec::new() }
+    }
+
+    fn name(&self) -> String {
+        PoolItem::name(self)
+    }
+
+    fn table(items: &[Self], wide: bool, _: Timestamp) -> Table {
+        pool_table(items, wide)
+    }
+
+    fn labels(&self) -> BTreeMap<String, String> {
+        self.pool().labels.clone()
+    }
+}
+
+impl Item for ClusterLock {
+    const KIND: &'static str = "";
+    const LIST: &'static str = "LockList";
+    const WATCHED: Kind = Kind::Lock;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Lock(one) = item { vec![one] } else { Vec::new() }
+    }
+
+    fn name(&self) -> String {
+        format!("lock/{}/{}", self.cluster, self.kind)
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        lock_table(items, wide, now)
+    }
 }

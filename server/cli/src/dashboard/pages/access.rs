@@ -10,7 +10,6 @@ use crate::dashboard::auth::Role;
 use crate::dashboard::cache::Records;
 use crate::dashboard::choices::{clusters, pools};
 use crate::dashboard::machines;
-use crate::show;
 
 /// Maximum number of tokens listed. The limit is needed because every joining machine has its own
 /// token.
@@ -70,9 +69,9 @@ fn tokens(view: &View<'_>) -> Markup {
                 thead { tr { th scope="col" { "Id" } th scope="col" { "For" } th.wide scope="col" { "State" } th.wide scope="col" { "Uses" } th.wide scope="col" { "Until" } @if has_buttons { th scope="col" { "Revoke" } } } }
                 tbody { @for token in live.iter().take(TOKENS_MAX) { tr #{ "t-" (token.id) } {
                     th scope="row" { code { (plain(&token.id)) } }
-                    td { (machines::token_scope(token)) span.narrow.quiet { (plain(&token.kind)) ", used " (show::uses(token)) } }
+                    td { (machines::token_scope(token)) span.narrow.quiet { (plain(&token.kind)) ", used " (crate::token::output::uses(token)) } }
                     td.wide { (plain(&token.kind)) ", " (token.state().as_str_name()) }
-                    td.wide { (show::uses(token)) }
+                    td.wide { (crate::token::output::uses(token)) }
                     td.wide { (format_timestamp(token.expires.as_ref())) }
                     @if has_buttons { td { @if may_revoke(token) {
                         (parts::confirmation("Revoke …", "No more machines can enrol with this token. This cannot be undone.", &parts::action(

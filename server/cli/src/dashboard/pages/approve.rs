@@ -9,14 +9,13 @@ use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 use super::layout::{self, Section};
 use super::{View, parts};
 use crate::client::request_id;
-use crate::command::RecognisedMachine;
 use crate::console::plain;
 use crate::dashboard::choices::{
     duplicate_hardware_options, known, may_approve, name_hint, name_note, offered_name, pool_options,
     unrecognized_machines, worker_pools,
 };
 use crate::dashboard::machines::{display_name, status_reason};
-use crate::node::approval;
+use crate::node::{RecognisedMachine, approval};
 
 /// Separator between the fields of an encoded approval. No name, ID or fingerprint contains it.
 const SEPARATOR: char = '|';

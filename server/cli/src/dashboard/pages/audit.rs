@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::layout::{self, Section};
 use super::{PageRequest, parts};
-use crate::args::values::Since;
 use crate::client::Session;
+use crate::common_args::values::Since;
 use crate::console::{format_timestamp, plain, timestamp};
 use crate::dashboard::cache::now;
 use crate::exit::{Exit, Failure};

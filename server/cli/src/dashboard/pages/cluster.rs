@@ -10,12 +10,17 @@ use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
 use super::layout::{self, Section};
 use super::parts::{self, confirm, table};
 use super::{PageRequest, View, overview, problems};
+use crate::certificate_renewal::output::control_plane_rows;
+use crate::cluster::output::heading_version;
 use crate::console::{format_timestamp, plain};
 use crate::dashboard::auth::Role;
 use crate::dashboard::cache::now;
 use crate::dashboard::machines::{StatusCategory, display_name, status_reason};
 use crate::dashboard::racks::natural_sort_key;
 use crate::dashboard::table::{Totals, select};
+use crate::etcd::output::etcd_problem;
+use crate::etcd_backup::output::snapshot_summary;
+use crate::maintenance::output::{api_outage, maintenance_lines};
 use crate::show;
 
 /// Maximum number of machines listed on the cluster page. For the remaining machines, the
@@ -34,7 +39,7 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Response {
             (problems::list(view, |it| it.subject == name || it.nodes.iter().any(is_own)))
             (problems::conditions(&cluster.conditions))
             div.stats {
-                (parts::stat("Kubernetes", &show::heading_version(cluster), &html! { (plain(&show::endpoint(cluster))) }))
+                (parts::stat("Kubernetes", &heading_version(cluster), &html! { (plain(&show::endpoint(cluster))) }))
                 (overview::totals(&Totals::of(nodes.iter().copied(), &view.verdict), name))
             }
             section.card #maintenance { (maintenance(view, cluster)) }
@@ -96,7 +101,7 @@ pub(super) fn health(cluster: &Cluster) -> Markup {
     if cluster.conditions.is_empty() {
         parts::badge(StatusCategory::InProgress, "Not running yet")
     } else {
-        parts::badge(kind, &show::health(cluster))
+        parts::badge(kind, &crate::show::condition::health(cluster))
     }
 }
 
@@ -118,7 +123,7 @@ fn text_table<const N: usize>(label: &str, columns: [&str; N], rows: &[[String; 
 
 fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
     let state = cluster.maintenance.clone().unwrap_or_default();
-    let (lines, name) = (show::maintenance_lines(cluster), plain(&show::cluster_name(cluster)));
+    let (lines, name) = (maintenance_lines(cluster), plain(&show::cluster_name(cluster)));
     let (operation, consequence) = match state.paused {
         true => ("Resume", "Rollouts, drains, reboots and certificate renewals continue."),
         false => ("Pause", "No further machine is drained, rebooted, updated or renewed. Running jobs finish."),
@@ -147,7 +152,7 @@ pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Markup {
     let (step, name) = (show::step(node), display_name(node));
     let ask = |operation, consequence: &str| confirm(view, operation, (&node.id, &name), consequence);
     let cluster = || view.cluster(&node.cluster);
-    let outage = is_control_plane(node).then(cluster).flatten().and_then(|cluster| show::api_outage(cluster, node));
+    let outage = is_control_plane(node).then(cluster).flatten().and_then(|cluster| api_outage(cluster, node));
     let outage = outage.map(|warning| format!(" {warning}")).unwrap_or_default();
     html! {
         // Only a machine that has joined has conditions.
@@ -200,7 +205,7 @@ fn versions(cluster: &Cluster) -> Markup {
     rows.sort();
     html! {
         (text_table("API servers", ["API server", "Version"], &rows))
-        p.quiet { "Kubernetes " (plain(&show::versions(cluster, &show::spec(cluster).kubernetes.version))) }
+        p.quiet { "Kubernetes " (plain(&crate::cluster::output::versions(cluster, &show::spec(cluster).kubernetes.version))) }
     }
 }
 
@@ -215,7 +220,7 @@ fn etcd(cluster: &Cluster) -> Markup {
         [it.id.clone(), it.name.clone(), it.role.clone(), health.to_owned(), it.version.clone()]
     });
     html! {
-        @if let Some(problem) = cluster.etcd.as_ref().and_then(show::etcd_problem) { p.ask { (plain(&problem)) } }
+        @if let Some(problem) = cluster.etcd.as_ref().and_then(etcd_problem) { p.ask { (plain(&problem)) } }
         (text_table("Members", ["ID", "Name", "Role", "Health", "Version"], &rows.collect::<Vec<_>>()))
     }
 }
@@ -230,7 +235,7 @@ fn certificates(cluster: &Cluster) -> Markup {
             "muster cluster rotate-ca".to_owned(),
         ]
     });
-    let rows: Vec<_> = show::control_plane_rows(cluster).into_iter().chain(authorities).collect();
+    let rows: Vec<_> = control_plane_rows(cluster).into_iter().chain(authorities).collect();
     text_table("Expiry dates", ["Owner", "First to expire", "Expires", "Renewal"], &rows)
 }
 
@@ -247,6 +252,6 @@ fn snapshots(cluster: &Cluster) -> Markup {
     });
     html! {
         (text_table("Snapshots", ["Number", "Taken", "Node", "Size", "Copies"], &rows.collect::<Vec<_>>()))
-        p.quiet { (plain(&show::snapshot_summary(cluster, now()))) }
+        p.quiet { (plain(&snapshot_summary(cluster, now()))) }
     }
 }

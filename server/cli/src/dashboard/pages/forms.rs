@@ -10,11 +10,11 @@ use serde::Deserialize;
 
 use super::approve;
 use crate::client::request_id;
-use crate::command::NodeAction;
 use crate::dashboard::actions::{Action, ActionOutcome};
 use crate::dashboard::auth::Viewer;
 use crate::dashboard::notices::Notice;
 use crate::exit::{Exit, Failure};
+use crate::node::NodeAction;
 
 /// Lifetime of tokens created from the dashboard, in seconds.
 const TOKEN_TTL: u64 = 24 * 3600;

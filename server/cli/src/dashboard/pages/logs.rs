@@ -14,10 +14,10 @@ use strum::VariantArray as _;
 use super::layout::{self, Section};
 use super::{PageRequest, cluster, parts};
 use crate::client::Session;
-use crate::command::events::open_log;
 use crate::console::{format_timestamp, plain};
 use crate::dashboard::auth::Role;
 use crate::exit::Failure;
+use crate::node::logs::open_log;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]

@@ -8,12 +8,12 @@ use muster_proto::enrolment::v1::Phase;
 
 use super::layout::{self, Section};
 use super::{PageRequest, View, approve, cluster, parts, problems, tiles, time};
-use crate::command::NodeAction;
 use crate::console::plain;
 use crate::dashboard::auth::Role;
 use crate::dashboard::choices::{consequence, may_approve, operations, role_to_admit};
 use crate::dashboard::machines::{self, age, display_name, format_duration_ms, since};
 use crate::maintenance::node::applies_to;
+use crate::node::NodeAction;
 use crate::verdict::Problem;
 
 /// Number of most recent events shown.
@@ -36,7 +36,7 @@ fn page(view: &View<'_>, node: &Node) -> Markup {
         p.crumbs { a href="/machines" { "Machines" } (parts::cluster_link(&node.cluster)) }
         div #machine data-live {
             div.title { h1 { (name) } (parts::phase(node)) (actions(view, node)) }
-            p.quiet { (crate::show::shown_phase(node)) " for " (age(since(node))) ": " (parts::prose(&machines::status_reason(node))) }
+            p.quiet { (crate::node::output::shown_phase(node)) " for " (age(since(node))) ": " (parts::prose(&machines::status_reason(node))) }
             (problems::list(view, is_own))
             @if !node.next.is_empty() && !has_fix && view.may(role_to_admit(&node.role)) { (parts::command(&node.next)) }
             (problems::conditions(&node.conditions))

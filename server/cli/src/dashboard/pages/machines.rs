@@ -13,7 +13,7 @@ use super::{View, overview, parts, tiles};
 use crate::console::plain;
 use crate::dashboard::machines::{StatusCategory, status_reason};
 use crate::dashboard::table::{self, Column, Order, Search};
-use crate::show;
+use crate::node::output::other_host_name;
 
 /// Number of table rows per page.
 const ROWS: usize = 50;
@@ -128,7 +128,7 @@ fn row(node: &Node) -> Markup {
         tr #{ "m-" (node.id) } {
             th scope="row" {
                 (parts::machine_link(node))
-                small { (plain(facts.addresses.first().map_or("", String::as_str))) " " (show::other_host_name(node)) }
+                small { (plain(facts.addresses.first().map_or("", String::as_str))) " " (other_host_name(node)) }
             }
             td { (status(node)) }
             td { (plain(&node.cluster)) small { (plain(&node.pool)) } }

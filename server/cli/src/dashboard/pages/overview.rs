@@ -6,10 +6,14 @@ use muster_proto::admin::v1::Cluster;
 
 use super::layout::{self, Section};
 use super::{View, cluster, parts, problems, tiles};
+use crate::certificate_renewal::output::certificates_until;
+use crate::cluster::output::heading_version;
 use crate::console::plain;
 use crate::dashboard::choices::may_approve;
 use crate::dashboard::machines::{expected_count, progress_summary};
 use crate::dashboard::table::{Search, Totals};
+use crate::etcd_backup::output::snapshot_summary;
+use crate::maintenance::output::maintenance_lines;
 use crate::show;
 
 /// Number of events on the overview.
@@ -99,10 +103,10 @@ fn card(view: &View<'_>, it: &Cluster) -> Markup {
     let name = show::cluster_name(it);
     html! {
         div.card #{ "cluster-" (name) } {
-            div.title { h3 { (parts::cluster_link(&name)) } span.quiet { (plain(&show::heading_version(it))) } (cluster::health(it)) }
+            div.title { h3 { (parts::cluster_link(&name)) } span.quiet { (plain(&heading_version(it))) } (cluster::health(it)) }
             (readiness(view, it))
             p.quiet { (progress_summary(view, &view.verdict, it)) }
-            @for line in show::maintenance_lines(it).iter().take(2) { p.quiet { (parts::prose(line)) } }
+            @for line in maintenance_lines(it).iter().take(2) { p.quiet { (parts::prose(line)) } }
             @for warning in &it.warnings { p.ask { (parts::prose(warning)) } }
         }
     }
@@ -114,10 +118,10 @@ pub(super) fn clusters_page(view: &View<'_>) -> Markup {
             @let name = show::cluster_name(it);
             tr #{ "cluster-" (name) } {
                 th scope="row" { (parts::cluster_link(&name)) small { (plain(&show::endpoint(it))) } }
-                td { (cluster::health(it)) small { (show::certificates_until(it).unwrap_or_default()) } }
-                td { (plain(&show::heading_version(it))) }
+                td { (cluster::health(it)) small { (certificates_until(it).unwrap_or_default()) } }
+                td { (plain(&heading_version(it))) }
                 td { (readiness(view, it)) }
-                td.text { (plain(&show::snapshot_summary(it, crate::dashboard::cache::now()))) }
+                td.text { (plain(&snapshot_summary(it, crate::dashboard::cache::now()))) }
             }
         }
     };

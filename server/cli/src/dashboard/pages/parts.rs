@@ -10,6 +10,7 @@ use crate::dashboard::cache::now;
 use crate::dashboard::choices::Choice;
 use crate::dashboard::machines::{StatusCategory, display_name};
 use crate::exit::Failure;
+use crate::node::output::shown_phase;
 use crate::show;
 
 /// Renders a page that contains no fleet data.
@@ -75,9 +76,7 @@ pub(super) fn class(kind: StatusCategory) -> &'static str {
 /// Renders a machine's phase, or that a Ready one is in maintenance.
 pub(super) fn phase(node: &Node) -> Markup {
     let text = match show::step(node) {
-        step if step == Step::Idle || node.disconnected.is_some() || node.phase() != Phase::Ready => {
-            show::shown_phase(node)
-        }
+        step if step == Step::Idle || node.disconnected.is_some() || node.phase() != Phase::Ready => shown_phase(node),
         Step::Failed => "Maintenance failed".to_owned(),
         _ => "In maintenance".to_owned(),
     };

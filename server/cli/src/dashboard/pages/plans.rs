@@ -24,7 +24,8 @@ use crate::dashboard::auth::Role;
 use crate::dashboard::racks::natural_sort_key;
 use crate::dashboard::table::select;
 use crate::exit::{Exit, Failure};
-use crate::maintenance::{node, output::about, rollout};
+use crate::maintenance::output::{about, api_outage};
+use crate::maintenance::{node, rollout};
 use crate::show;
 
 /// Maximum number of machines, and of warnings, that a plan lists.
@@ -220,7 +221,7 @@ impl PatchQuery {
                 && node::applies_to(action, it)
         };
         let nodes: Vec<&Node> = view.machines().filter(is_selected).collect();
-        let mut warnings: Vec<String> = nodes.iter().filter_map(|it| show::api_outage(cluster, it)).collect();
+        let mut warnings: Vec<String> = nodes.iter().filter_map(|it| api_outage(cluster, it)).collect();
         // A finding's text may contain a measurement, which must not invalidate the review.
         let reviewed: Vec<_> = nodes.iter().map(|it| (&it.id, node::warnings(it).count())).collect();
         let digest = digest(&(self.security, &cluster.resource_version, reviewed, &warnings));

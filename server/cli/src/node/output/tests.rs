@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{
 
 use super::*;
 use crate::console::testing::{ago, noon};
-use crate::show::add_recent_events;
+use crate::show::event::add_recent_events;
 
 fn mk_facts() -> Facts {
     Facts {

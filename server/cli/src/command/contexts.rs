@@ -4,10 +4,11 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use crate::args::{ContextCommand, Format};
-use crate::client::renewal;
+use crate::client::Session;
+use crate::common_args::Format;
 use crate::console::{Console, Document, Items, Table, plain};
 use crate::context;
+use crate::context::args::ContextCommand;
 use crate::exit::{Exit, Failure};
 
 #[derive(Serialize)]
@@ -25,7 +26,9 @@ struct ContextItem {
 pub(crate) fn run(command: &ContextCommand, path: &Path, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         ContextCommand::Add { name, directory, replace } => {
-            context::add(path, name, directory, *replace)?;
+            let imported = context::in_directory(directory)?;
+            Session::from_context(&imported, None)?;
+            context::add(path, name, &imported, *replace)?;
             console.info(&format!("context/{name} added; remove {}, which still holds the key", directory.display()));
         }
         ContextCommand::Use { name } => context::make_current(path, name)?,
@@ -45,7 +48,7 @@ pub(crate) fn run(command: &ContextCommand, path: &Path, console: &mut Console) 
 }
 
 fn item((name, context, current): (String, context::Context, bool)) -> ContextItem {
-    let who = renewal::user(&context).map(|peer| (peer.spiffe.fleet().to_owned(), peer.spiffe.id().to_owned()));
+    let who = context.user().map(|peer| (peer.spiffe.fleet().to_owned(), peer.spiffe.id().to_owned()));
     let (fleet, user) = who.unwrap_or_default();
     ContextItem { name, current, fleet, user, servers: context.all_servers() }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use muster_model::{Selector, naming::NamePattern};
+use muster_proto::admin::v1::Node;
 
 /// Maximum accepted duration: 10 years. A longer one is most likely a typo.
 const DURATION_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
@@ -217,4 +218,8 @@ impl LabelTerm {
 /// Validates one `KEY=VALUE` term of a machine selector.
 pub(crate) fn selector_term(text: &str) -> Result<String, String> {
     Selector::from_terms(&[text]).map(|_| text.to_owned())
+}
+
+pub(crate) fn has_labels(node: &Node, query: Option<&LabelQuery>) -> bool {
+    query.is_none_or(|query| node.facts.as_ref().is_some_and(|facts| query.matches(&facts.labels)))
 }

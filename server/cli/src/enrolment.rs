@@ -9,8 +9,8 @@ use muster_trust::Pin;
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-use crate::args::Format;
 use crate::client::Session;
+use crate::common_args::Format;
 use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;

@@ -3,9 +3,11 @@
 use jiff::Timestamp;
 use muster_proto::admin::v1::{CertificateExpiry, Status};
 
-use super::{Fields, Voters, server_table};
 use crate::console::{Table, age, span, time_left};
 use crate::exit::Exit;
+use crate::server::output::server_table;
+use crate::server::output::voters::Voters;
+use crate::show::Fields;
 use crate::verdict::Verdict;
 
 /// Maximum number of problems in the human-readable output of `muster status`.

@@ -1,12 +1,11 @@
 //! Key fingerprint verification for approving a machine or server. The fingerprint that Muster
 //! recorded must match the one shown on the host's console.
 
-use muster_proto::admin::v1::Node;
 use muster_trust::Pin;
 
-use crate::console::{Console, plain};
+use crate::console::Console;
 use crate::exit::{Exit, Failure};
-use crate::show::{self, Fields};
+use crate::show::Fields;
 
 /// A node or server that is pending approval.
 pub(crate) struct Applicant<'a> {
@@ -42,24 +41,6 @@ pub(crate) fn confirm_fingerprint(
         console.warn(fields.render().trim_end());
     }
     console.confirm(&format!("Does the {kind}'s own console show exactly this key fingerprint?"), yes)
-}
-
-/// Verifies the key fingerprint of a machine that is pending approval.
-///
-/// # Errors
-/// See [`confirm_fingerprint`].
-pub(crate) fn confirm_node_fingerprint(
-    node: &Node,
-    typed: Option<&str>,
-    yes: bool,
-    console: &mut Console,
-) -> Result<(), Failure> {
-    let mut fields = Fields::default();
-    fields.add("Node", node.id.clone()).add("Key fingerprint", node.key_fingerprint.clone());
-    show::add_reported_facts(&mut fields, node);
-    let refuse = format!("muster node deny {}", plain(&node.id));
-    let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
-    confirm_fingerprint(&applicant, typed, yes, console)
 }
 
 /// Checks that the `typed` and `reported` key fingerprints are valid and equal. On a mismatch, the

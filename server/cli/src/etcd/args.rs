@@ -1,0 +1,40 @@
+//! Arguments of `muster etcd`.
+
+use clap::{Args, Subcommand};
+
+/// Subcommands of `muster etcd`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum EtcdCommand {
+    /// List etcd members with their role and health, as last observed by Muster
+    List(EtcdArgs),
+    /// Remove an etcd voter or learner, unless etcd would lose quorum
+    Remove(RemoveEtcdMemberArgs),
+}
+
+/// Arguments of `muster etcd list`.
+#[derive(Debug, Clone, Args)]
+pub struct EtcdArgs {
+    /// Cluster name [default: the value of --cluster, or the only cluster]
+    #[arg(value_name = "CLUSTER")]
+    pub name: Option<String>,
+}
+
+/// Arguments of `muster etcd remove`.
+#[derive(Debug, Clone, Args)]
+pub struct RemoveEtcdMemberArgs {
+    /// Cluster name
+    #[arg(value_name = "CLUSTER")]
+    pub name: String,
+    /// Member ID or a unique prefix, as shown by `muster etcd list`
+    #[arg(value_name = "MEMBER")]
+    pub member: String,
+    /// Reason for the removal, recorded in the event log
+    #[arg(long)]
+    pub reason: Option<String>,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Succeed if the member does not exist
+    #[arg(long)]
+    pub ignore_not_found: bool,
+}

@@ -1,0 +1,55 @@
+//! Arguments of `muster cluster snapshot`.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+
+/// Subcommands of `muster cluster snapshot`.
+#[derive(Debug, Subcommand)]
+pub enum SnapshotCommand {
+    /// Take an etcd snapshot now and wait until the servers have stored it
+    Take {
+        /// Cluster name or ID
+        name: String,
+        /// Control plane node that takes the snapshot [default: the next in turn]
+        #[arg(long)]
+        node: Option<String>,
+        /// Copy the node's etcd data even if its member has no quorum or is not running
+        #[arg(long, requires = "node")]
+        without_quorum: bool,
+    },
+    /// List etcd snapshots and the servers that hold a copy
+    List {
+        /// Cluster name or ID
+        name: String,
+    },
+    /// Keep a snapshot until it is unpinned
+    Pin {
+        /// Cluster name or ID
+        name: String,
+        /// Snapshot number
+        number: u64,
+    },
+    /// Let a pinned snapshot expire, even the one from before the last upgrade
+    Unpin {
+        /// Cluster name or ID
+        name: String,
+        /// Snapshot number
+        number: u64,
+    },
+    /// Export a snapshot, with its keys and configuration, for a manual restore
+    ///
+    /// The archive is unencrypted, unless --key-file or --passphrase-file encrypts it with age.
+    Export {
+        /// Cluster name or ID
+        name: String,
+        /// Tar archive to create (mode 0600); an existing file is never overwritten
+        file: PathBuf,
+        /// Snapshot number [default: the newest that is not suspect]
+        #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+        number: Option<u64>,
+        /// The key file or passphrase that encrypts the archive.
+        #[command(flatten)]
+        key: crate::backup::args::BackupKeyArgs,
+    },
+}
