@@ -73,7 +73,7 @@ impl State {
         let is_awaited =
             |peer: &Node| (!removes_failed_member || peer.maintenance.removal.is_some()) && !waits_for_this_node(peer);
         let of_nodes = others.find_map(|other| match other.has_joined() {
-            true => why_down_except(other, node.stopped_pods())
+            true => why_down_except(other, &tolerated_pods(node, other))
                 .or_else(|| other.why_not_back().filter(|_| is_awaited(other)))
                 // Its Pods still run, and etcd reports on no member once most of them are like this.
                 .or_else(|| self.has_expired(other, now_ms).then(msg::its_certificates_have_expired))
@@ -108,6 +108,17 @@ impl State {
         let name = claim::word(if member.name.is_empty() { &member.id } else { &member.name });
         Some(Blocker::Down(name, msg::etcd_member_unhealthy()))
     }
+}
+
+/// Returns the static Pods that may be stopped on `peer` while the control plane `node` is disrupted.
+fn tolerated_pods(node: &Node, peer: &Node) -> Vec<String> {
+    let mut pods = node.stopped_pods().to_vec();
+    // Nothing repairs a leaving peer, and its removal waits until this node is back.
+    let awaits_removal = peer.maintenance.removal.as_ref().is_some_and(|removal| !removal.is_final);
+    if awaits_removal && node.why_not_back().is_some() {
+        pods.extend(peer.stopped_pods().iter().filter(|pod| *pod != "etcd").cloned());
+    }
+    pods
 }
 
 /// Checks whether the node's maintenance has begun, and now only waits to start its next job.

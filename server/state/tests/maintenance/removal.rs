@@ -264,6 +264,25 @@ fn control_plane_whose_member_has_stopped_is_removed_at_any_step_of_a_peers_rebo
 }
 
 #[test]
+fn unfinished_reboot_does_not_wait_for_a_leaving_peer_unless_its_etcd_is_stopped() {
+    for (pod, is_retried) in [("kube-scheduler", true), ("etcd", false)] {
+        let mut model = Model::new();
+        model.fleet.world.done(ask(NodeAction::Reboot, &id(1)));
+        let reboot = model.run_until(Some(JobKind::Reboot)).unwrap();
+        model.fleet.end(&reboot, failed("busy"));
+        model.fleet.world.done(removal(&[3]));
+        model.fleet.send_hello(&id(3), OLD, |hello| {
+            hello.simulated = false;
+            hello.preflight.stopped_pods = vec![pod.into()];
+        });
+        model.fleet.world.done(muster_state::command::RetryNode { node: id(1), automatic: false });
+        model.run();
+        let has_ended = model.fleet.step(&id(1)).is_none() && model.is_gone(3);
+        assert_eq!(has_ended, is_retried, "{pod}: {:?}", model.fleet.waits());
+    }
+}
+
+#[test]
 fn machine_that_shows_a_sign_of_life_cannot_be_confirmed_to_be_off() {
     let mut model = Model::new();
     model.assert_refused(removal_of_dead(3), "its agent is connected");
