@@ -19,6 +19,11 @@ from .shards import LANES, TOP, Entry, Failure
 
 # In case an entry hangs.
 TIMEOUT = "90m"
+# The variables that make a test check less or rewrite what it expects, apart from those that an entry sets.
+TEST_SETTINGS = [
+    "AGENTS", "FUZZ_TARGET", "LEADERS_KILLED", "MUSTER_BLESS", "OPERATION_PAIRS", "PROPTEST_RNG_SEED", "SCENARIO_SEED", "SIMULATION_DUPLICATES",
+    "TEST_SEED", "THOUSAND", "UPDATE_GOLDEN",
+]
 
 
 def prepare(shards):
@@ -109,7 +114,8 @@ class Job:
             # The names of a crate's tests exceed the size of one argument.
             script = self.log.with_suffix(".sh")
             script.write_text(self.script)
-            command = ["timeout", "--kill-after=2m", TIMEOUT, "bash", script]
+            # The entry also ends if the runner is killed.
+            command = ["setpriv", "--pdeathsig=TERM", "timeout", "--kill-after=2m", TIMEOUT, "bash", script]
             self.process = subprocess.Popen(command, cwd=TOP, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
 
     def problem(self):
@@ -141,6 +147,11 @@ class Run:
         self.pending = [(progress, entry) for progress in progresses for entry in progress.pending()]
         self.builds = Builds([entry for _, entry in self.pending], TOP / f"target/shards/.bin-{os.getpid()}")
         self.running, self.failures, self.prepared = [], [], set()
+        self.started = time.time()
+        settings = {*TEST_SETTINGS, *(name for entry in catalogue.entries() for name in entry.env)}
+        self.env = {name: value for name, value in os.environ.items() if name not in settings}
+        for name in sorted(settings & os.environ.keys()):
+            print(f"warning: {name} is ignored, because only tests/shards.toml configures a shard")
 
     def prepare(self, progress):
         """Installs a shard's prerequisites when it starts, so that one that cannot be installed stops no other shard."""
@@ -157,7 +168,7 @@ class Run:
         # Few Rust tests with their own build start Muster. Those build it in their own profile, or use the caller's MUSTER_BINARIES.
         programs = {} if entry.rust and entry.build else dict.fromkeys(["BIN", "MUSTER_BINARIES"], str(self.builds.programs(entry)))
         tools = ["/usr/sbin", "/sbin", f"{TOP}/target/lab/grpcurl", f"{TOP}/target/prometheus/usr/bin"]
-        env = os.environ | {name: str(value) for name, value in entry.env.items()}
+        env = self.env | {name: str(value) for name, value in entry.env.items()}
         env |= programs | {"LAB_RESULTS": str(progress.directory)}
         env |= {"K8S_LAB": f"{TOP}/target/lab/{entry.kubernetes}", "PATH": ":".join([env["PATH"], *tools])}
         regressions = [seed for seed, name in records.failed_seeds() if name == str(entry)]
@@ -179,13 +190,16 @@ class Run:
         if job.seed is not None:
             records.keep_failed_seed(job.seed, job.entry)
             problem += f" with seed {job.seed}, which {records.FAILED_SEEDS.relative_to(TOP)} now has,"
+        if not os.environ.get("MUSTER_BINARIES"):
+            records.revoke_pass(self.catalogue, job.progress.shard)
         self.fail(job.progress, job.entry, f"{problem} after {job.seconds:.0f} s; see {job.log.relative_to(TOP)}")
 
     def report_pass(self, job):
         shard, seconds = job.progress.shard, job.seconds
         # Saved before it is printed, so that an interrupt loses no pass that the user has seen.
         if shard.tier != "gate" and not os.environ.get("MUSTER_BINARIES"):
-            if self.catalogue.digests([shard])[shard.name] == job.progress.inputs:
+            inputs = self.catalogue.digests([shard], records.failed_seeds())[shard.name]
+            if inputs == job.progress.inputs and self.catalogue.last_edit(shard) <= self.started:
                 job.progress.add(job.entry, seconds)
             else:
                 print(f"the inputs of {shard.name} have changed since the run began, so the next pass does not count")

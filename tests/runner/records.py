@@ -1,17 +1,29 @@
 """Keeps the results that outlive a run: the passes of shards, the progress of unfinished ones, and the seeds that have failed."""
 import fcntl
 import json
+import re
 import time
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, replace
 
-from .shards import TOP, output_of
+from .shards import TOP, Failure, output_of
 
 TABLE = TOP / "tests/last-passes.txt"
 FAILED_SEEDS = TOP / "tests/failed-seeds.txt"
 
 
-def lines_of(path):
-    return [line for line in path.read_text().splitlines() if line and not line.startswith("#")]
+def rows_of(path, pattern):
+    """Returns the groups of a regular expression for each line of a table."""
+    name, rows = path.relative_to(TOP), []
+    try:
+        lines = path.read_text(errors="replace").splitlines()
+    except OSError as error:
+        raise Failure(f"cannot read {name}: {error.strerror}; restore it from Git") from None
+    for number, line in enumerate(lines, 1):
+        if row := re.fullmatch(pattern, line.strip()):
+            rows.append(row.groups())
+        elif line.strip() and not line.startswith("#"):
+            raise Failure(f"{name}:{number}: this line is damaged; repair or delete it")
+    return rows
 
 
 @dataclass
@@ -26,7 +38,7 @@ class Pass:
 
 def read_passes():
     """Returns the last pass for the name of each shard that has one."""
-    return {name: Pass(*fields) for name, *fields in map(str.split, lines_of(TABLE))}
+    return {name: Pass(*fields) for name, *fields in rows_of(TABLE, r"(\S+) +(\S+) +(\S+) +(\S+) +(\d+\.\d)")}
 
 
 def record_passes(catalogue, new):
@@ -37,6 +49,12 @@ def record_passes(catalogue, new):
         rows = [("# SHARD", "INPUTS", "LAST PASS", "REVISION", "MINUTES")]
         rows += [(name, *astuple(passes[name])) for name in catalogue.shards if name in passes]
         TABLE.write_text("".join("{:<24}{:<18}{:<19}{:<20}{}\n".format(*row) for row in rows))
+
+
+def revoke_pass(catalogue, shard):
+    """Makes a shard that has failed stale, even if it has passed with the same inputs before."""
+    if last := read_passes().get(shard.name):
+        record_passes(catalogue, {shard.name: replace(last, inputs="failed")})
 
 
 def revision():
@@ -52,9 +70,18 @@ class Progress:
         self.directory = TOP / "target/shards" / shard.name
         self.file = self.directory / "progress.json"
         self.revision = revision()
+        self.directory.parent.mkdir(parents=True, exist_ok=True)
+        self.lock = self.directory.with_suffix(".lock").open("w")
+        try:
+            fcntl.flock(self.lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise Failure(f"another tests/run is running {shard.name}; wait until it ends") from None
 
     def resume(self):
-        saved = json.loads(self.file.read_text()) if self.file.exists() else {}
+        try:
+            saved = json.loads(self.file.read_text())
+        except (FileNotFoundError, ValueError):
+            return
         if saved.get("inputs") == self.inputs:
             self.passed = saved["passed"]
 
@@ -74,10 +101,10 @@ class Progress:
 
 def failed_seeds():
     """Returns the seed and the entry of each regression case."""
-    return [(int(seed), entry) for seed, entry in (line.split(maxsplit=1) for line in lines_of(FAILED_SEEDS))]
+    return [(int(seed), entry) for seed, entry in rows_of(FAILED_SEEDS, r"(\d+) +(.+)")]
 
 
 def keep_failed_seed(seed, entry):
     if (seed, str(entry)) not in failed_seeds():
-        with FAILED_SEEDS.open("a") as file:
-            file.write(f"{seed} {entry}\n")
+        lines = [*FAILED_SEEDS.read_text().splitlines(), f"{seed} {entry}"]
+        FAILED_SEEDS.write_text("".join(f"{line}\n" for line in lines))

@@ -23,7 +23,7 @@ class Failure(Exception):
 
 
 def output_of(*command):
-    return subprocess.run(command, cwd=TOP, check=True, stdout=subprocess.PIPE, text=True).stdout
+    return subprocess.run(command, cwd=TOP, check=True, stdout=subprocess.PIPE, errors="surrogateescape").stdout
 
 
 def source_files(*patterns):
@@ -127,7 +127,10 @@ class Catalogue:
 
     @classmethod
     def load(cls):
-        document = tomllib.loads((TOP / "tests/shards.toml").read_text())
+        try:
+            document = tomllib.loads((TOP / "tests/shards.toml").read_text())
+        except tomllib.TOMLDecodeError as error:
+            raise Failure(f"tests/shards.toml: {error}") from None
         shards = {}
         for name, fields in document["shards"].items():
             try:
@@ -157,8 +160,23 @@ class Catalogue:
     def inputs(self, shard, files):
         return self.select([*shard.inputs, *shard.implied_inputs()], files)
 
-    def digests(self, shards):
-        """Returns a digest for each shard's name, of its entries and of the names, modes and content of its inputs."""
+    def last_edit(self, shard):
+        """Returns when an input of the shard was last written, in Unix seconds."""
+        return max(((TOP / path).stat().st_mtime for path in self.inputs(shard, source_files())), default=0)
+
+    def rival_patterns(self, shard):
+        """Returns the longer Rust patterns that may take tests from a shard. If one goes, the shard gets tests that it has not run."""
+
+        def overlap(one, other):
+            shorter, longer = sorted((re.split(r"[*?[]", pattern)[0] for pattern in [one, other]), key=len)
+            return longer.startswith(shorter)
+
+        own = {entry.rust for entry in shard.run if entry.rust}
+        others = {entry.rust for entry in self.entries() if entry.rust and not entry.must_fail} - own
+        return sorted(other for other in others if any(len(other) > len(pattern) and overlap(pattern, other) for pattern in own))
+
+    def digests(self, shards, seeds=()):
+        """Returns a digest for each shard's name, of its entries, their regression seeds and the names, modes and content of its inputs."""
         files = source_files()
 
         @cache
@@ -167,7 +185,8 @@ class Catalogue:
             return f"{path} {is_executable} {hashlib.sha256((TOP / path).read_bytes()).hexdigest()}"
 
         def digest(shard):
-            lines = [repr(shard.run), repr(shard.needs), *map(describe, sorted(self.inputs(shard, files)))]
-            return hashlib.sha256("\n".join(lines).encode()).hexdigest()[:16]
+            lines = [repr(shard.run), repr(shard.needs), *self.rival_patterns(shard), *map(describe, sorted(self.inputs(shard, files)))]
+            lines += [f"{seed} {name}" for seed, name in seeds if name in map(str, shard.run)]
+            return hashlib.sha256("\n".join(lines).encode(errors="surrogateescape")).hexdigest()[:16]
 
         return {shard.name: digest(shard) for shard in shards}

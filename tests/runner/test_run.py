@@ -71,11 +71,15 @@ class SmallRepository(unittest.TestCase):
     def stale(self):
         return json.loads(self.run_tests("--changed", "--json"))
 
-    def interrupt_at(self, word):
-        process, deadline = self.start("--changed"), time.monotonic() + 60
+    def wait_for(self, word):
+        deadline = time.monotonic() + 60
         while word not in self.ran():
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.05)
+
+    def interrupt_at(self, word):
+        process = self.start("--changed")
+        self.wait_for(word)
         process.terminate()
         process.communicate()
 
@@ -117,6 +121,42 @@ class SmallRepository(unittest.TestCase):
         self.run_tests("--changed")
         self.write("second.txt", "")
         self.assertEqual(self.stale(), ["second"])
+
+    def test_pass_does_not_count_if_an_edit_was_reverted_during_the_run(self):
+        self.write("target/three", "sleep 0.1; echo changed >second.txt; : >second.txt")
+        self.run_tests("--changed")
+        self.assertEqual(self.stale(), ["second"])
+
+    def test_failure_revokes_a_pass_with_the_same_inputs(self):
+        self.run_tests("--changed")
+        self.write("target/three", "exit 1")
+        self.run_tests("second", status=1)
+        self.assertEqual(self.stale(), ["second"])
+
+    def test_new_regression_seed_makes_its_shard_stale(self):
+        self.run_tests("--changed")
+        self.write("tests/failed-seeds.txt", "4711 echo one >>target/ran")
+        self.assertEqual(self.stale(), ["first"])
+
+    def test_entry_does_not_inherit_the_settings_of_tests(self):
+        self.env["OPERATION_PAIRS"] = "none"
+        self.write("target/three", 'test -z "$OPERATION_PAIRS"')
+        self.assertIn("OPERATION_PAIRS is ignored", self.run_tests("second"))
+
+    def test_merge_conflict_in_a_table_is_named(self):
+        for table in ["tests/last-passes.txt", "tests/failed-seeds.txt"]:
+            self.write(table, "<<<<<<< HEAD\n")
+            self.assertIn(f"error: {table}:1:", self.run_tests("--list", status=1))
+            self.write(table, "")
+
+    def test_shard_runs_only_once_at_a_time_and_ends_with_a_runner_that_is_killed(self):
+        self.write("target/three", "trap 'echo ended >>target/ran; exit' TERM; echo waits >>target/ran; sleep 60 & wait")
+        process = self.start("second")
+        self.wait_for("waits")
+        self.assertIn("another tests/run", self.run_tests("second", status=1))
+        process.kill()
+        process.communicate()
+        self.wait_for("ended")
 
     def test_pass_does_not_count_with_other_binaries(self):
         self.write("target/muster", "")
@@ -161,3 +201,10 @@ class ThisRepository(unittest.TestCase):
     def test_file_of_no_shard_fails_the_check(self):
         del self.catalogue.shards["fuzz"]
         self.assertIn("tests/fuzz/run.sh is an input of no shard", check_inputs(self.catalogue))
+
+    def test_shard_is_stale_once_it_inherits_the_tests_of_another(self):
+        shards = [self.catalogue.shards[name] for name in ["scenarios", "security"]]
+        before = self.catalogue.digests(shards)
+        del self.catalogue.shards["server-upgrade"]
+        after = self.catalogue.digests(shards)
+        self.assertEqual([name for name in before if before[name] != after[name]], ["scenarios"])
