@@ -202,7 +202,7 @@ pub fn needs_user(node: &Node) -> bool {
         || (node.steps.is_empty() && node.failure.is_none() && has_failed_preflight)
 }
 
-/// Blocks the restore if the node cannot be told to stop its control plane.
+/// Blocks the restore if the node cannot receive the job that stops its control plane.
 pub fn cannot_stop(node: &Node) -> Option<RestoreProgress> {
     let why = why_unable(node, JobKind::StopControlPlane)?;
     Some(RestoreProgress::Blocked(msg::restore_cannot_stop(&node.label(), &why)))

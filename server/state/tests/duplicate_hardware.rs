@@ -109,9 +109,9 @@ fn control_plane_that_was_forgotten_is_restored_only_for_the_machine_that_has_it
     world.settle();
     world.done(RemoveNode { node: former.clone(), reason: String::new(), force: true });
     let remembers = Facts { was_node: former.to_string(), ..facts(1) };
-    let stranger = enrol_with_facts(&mut world, 21, remembers.clone());
-    assert!(world.state.restorable_node(world.node(&stranger)).is_none());
-    world.done(ApproveNode { pool: Some("workers".into()), ..world.approval(&stranger) });
+    let impostor = enrol_with_facts(&mut world, 21, remembers.clone());
+    assert!(world.state.restorable_node(world.node(&impostor)).is_none());
+    world.done(ApproveNode { pool: Some("workers".into()), ..world.approval(&impostor) });
     let itself = world.done(Enrol { candidate: "again".into(), facts: remembers, ..enrol(1, None) }).node;
     world.done(world.approval(&itself));
     assert!(world.node(&former).has_joined());
