@@ -6,6 +6,8 @@ mod environment;
 pub mod firmware;
 pub(crate) mod install;
 mod root;
+#[cfg(feature = "simulator")]
+mod simulation;
 mod sources;
 mod trial;
 
@@ -133,6 +135,7 @@ enum Command {
     ///
     /// Each line of standard input starts a machine, and holds its options for `run --simulate`,
     /// separated by spaces. Exits when the input ends or an agent stops.
+    #[cfg(feature = "simulator")]
     #[command(hide = true)]
     Simulate,
     /// Print a shell completion script
@@ -226,10 +229,12 @@ struct RunArgs {
     #[arg(long, value_name = "PATH")]
     tpm: Option<String>,
     /// Simulate kubeadm instead of running it
-    #[arg(long)]
+    #[cfg_attr(feature = "simulator", arg(long, hide = true))]
+    #[cfg_attr(not(feature = "simulator"), arg(skip))]
     simulate: bool,
     /// With --simulate, derive fake hardware facts from this name, so that agents can share a host
-    #[arg(long, requires = "simulate", value_name = "NAME")]
+    #[cfg_attr(feature = "simulator", arg(long, hide = true, requires = "simulate", value_name = "NAME"))]
+    #[cfg_attr(not(feature = "simulator"), arg(skip))]
     simulate_as: Option<String>,
 }
 
@@ -290,7 +295,8 @@ async fn dispatch(command: Command, build: Build) -> ExitCode {
         Command::Configured { place: dirs } => commands::configured(&dirs),
         Command::Reset { place: dirs, yes, force } => commands::reset(&dirs, yes, force).await,
         Command::VirtualIp { hook } => Box::pin(commands::virtual_ip(hook)).await,
-        Command::Simulate => Box::pin(commands::simulate()).await,
+        #[cfg(feature = "simulator")]
+        Command::Simulate => Box::pin(simulation::run_many()).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "muster-agent", &mut script);

@@ -1,6 +1,7 @@
 //! Runs jobs, either with stock kubeadm or in simulation.
 
 mod dispatch;
+#[cfg(feature = "simulator")]
 pub mod simulator;
 
 use std::path::Path;

@@ -10,8 +10,6 @@ mod smbios;
 
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use crate::host::virtual_ips;
 use crate::identity;
 
@@ -88,8 +86,9 @@ pub(crate) fn with_resources(sources: &Sources, facts: Facts) -> Facts {
 }
 
 /// Generates deterministic fake facts from `name`, for simulating many nodes on one host.
+#[cfg(feature = "simulator")]
 pub fn simulated(name: &str) -> Facts {
-    let digest = Sha256::digest(name.as_bytes());
+    let digest = <sha2::Sha256 as sha2::Digest>::digest(name.as_bytes());
     let hex = hex::encode(digest);
     // A locally administered unicast address, so that it cannot collide with real hardware.
     let mac = format!("02:{}:{}:{}:{}:{}", &hex[0..2], &hex[2..4], &hex[4..6], &hex[6..8], &hex[8..10]);

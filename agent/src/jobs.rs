@@ -4,16 +4,22 @@
 //! share. A feature imports only those that precede it in the `layering` test.
 
 mod artifact;
+pub(crate) mod ca_rotation;
 mod certificate_renewal;
 pub(crate) mod configuration;
 pub(crate) mod deadline;
 pub(crate) mod etcd_backup;
+pub(crate) mod host_settings;
+mod install;
 pub(crate) mod join;
 pub mod kubeadm;
+mod kubelet_restart;
 pub(crate) mod os_install;
 mod os_updates;
+mod patch;
 mod preflight;
 pub(crate) mod reboot;
+mod removal;
 mod reset;
 mod restore;
 pub(crate) mod self_update;

@@ -50,6 +50,7 @@ pub mod settings;
 pub mod url;
 
 pub use executor::Executor;
+#[cfg(feature = "simulator")]
 pub use executor::simulator::{Injection, Options as SimulatorOptions, Simulator};
 pub use facts::{Dropped, Facts, Sources};
 pub use host::RealHost;

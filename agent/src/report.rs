@@ -162,6 +162,13 @@ pub enum JobResult {
     Stopped,
 }
 
+impl JobResult {
+    /// Returns the result of a job whose steps end early with theirs.
+    pub(crate) fn of(outcome: Result<Observations, Self>) -> Self {
+        outcome.map_or_else(|early| early, Self::Succeeded)
+    }
+}
+
 /// A progress update from a running job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {

@@ -21,6 +21,7 @@ build_static() {
   local selection=(--locked --target "$target" --package "${program/%muster/muster-server}") features
   features=$(cargo tree "${selection[@]}" --edges normal,build --prefix none --format '{p} {f}')
   if grep -E '[ ,](testing|test-util)([ ,]|$)' <<<"$features" >&2; then echo "error: $program would contain test hooks" >&2; return 1; fi
+  if [ "$program" = muster-agent ] && grep -w simulator <<<"$features" >&2; then echo "error: $program would contain the simulator" >&2; return 1; fi
   # CARGO_ENCODED_RUSTFLAGS allows spaces in paths, and RUSTFLAGS does not. The wrapper and the lack of jitter entropy only speed up tests.
   # rust-embed, which age uses, compiles SOURCE_DATE_EPOCH in without telling Cargo. A cached build would keep that of an earlier commit.
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f'; echo "${flags[*]}") MUSTER_REVISION=$(git rev-parse HEAD | cut -c1-10) \

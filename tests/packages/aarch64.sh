@@ -1,5 +1,5 @@
 #!/bin/bash
-# aarch64.sh RELEASE: runs the release's aarch64 binaries under qemu-user: the demo, and an agent that joins a simulated cluster. Requires Linux 6.7 or later.
+# aarch64.sh RELEASE: runs the release's aarch64 binaries under qemu-user: the demo, and an agent that enrols and checks its machine. Requires Linux 6.7 or later.
 set -euo pipefail
 # shellcheck source=tests/common.sh
 . "$(dirname "$0")/../common.sh"
@@ -22,14 +22,18 @@ muster demo </dev/null 2>&1 | tee demo.log
 grep -q 'Nothing was lost' demo.log
 
 # The demo's machines run inside `muster`.
-section "the agent's own binary joins a cluster"
+section "the agent's own binary enrols, and reports its preflight checks"
 printf '[server]\ndata_dir = "%s/data"\nadvertise = "127.0.0.1"\n[seal]\npath = "%s/seal.key"\n' "$work" "$work" >server.toml
 muster serve --config server.toml >server.log 2>&1 &
 retry 120 muster status
 muster cluster create arm --endpoint k8s.example.org:6443 --kubernetes v1.34.3
 mkdir machine
+! muster-agent run --simulate 2>simulate.log || die "a packaged agent contains the simulator"
+grep -q 'unexpected argument' simulate.log
 muster-agent run --server 127.0.0.1:9443 --ca-hash "$(muster status -o json | jq -r .rootPin)" --state-dir "$work/agent" --root "$work/machine" \
-  --tpm none --simulate --simulate-as n1 >agent.log 2>&1 &
-muster wait node/n1 --for phase=PendingApproval --timeout 2m
-muster node approve "$(muster get nodes -o json | jq -r '.items[0].id')" --role control-plane --name n1 --yes
-muster wait cluster/arm --for control-planes=1 --timeout 5m
+  --tpm none >agent.log 2>&1 &
+pending() { muster get nodes -o json | jq -er '.items[0].id'; }
+retry 120 pending
+muster node approve "$(pending)" --role control-plane --name n1 --yes
+# The machine has no kubeadm, so it comes no further.
+muster wait node/n1 --for phase=Preflight --timeout 5m

@@ -1,24 +1,20 @@
 //! Implementations of the `muster-agent` subcommands.
 
-use std::io::{IsTerminal, Write};
+use std::io::{IsTerminal as _, Write as _};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use clap::Parser as _;
 use muster_model::JobArgument;
 use muster_model::facts::Row;
 use sd_notify::NotifyState;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::environment::Environment;
 use super::sources::{SettingsError, SettingsSources, settings};
 use super::trial;
-use super::{Cli, Command, DirectoryArgs, OutputFormat, RunArgs, exit_with_error, exit_with_message};
+use super::{DirectoryArgs, OutputFormat, RunArgs, exit_with_error, exit_with_message};
 use crate::executor::Executor;
-use crate::executor::simulator::{Options, Simulator};
 use crate::facts::{self, Sources};
 use crate::host::RealHost;
 use crate::identity::{self, Keyring};
@@ -69,41 +65,15 @@ pub(super) async fn run(args: RunArgs, build: Build) -> ExitCode {
     }
 }
 
-pub(super) async fn simulate() -> ExitCode {
-    let mut lines = BufReader::new(tokio::io::stdin()).lines();
-    let mut agents = JoinSet::<Result<Outcome, Error>>::new();
-    loop {
-        let line = tokio::select! {
-            line = lines.next_line() => line,
-            Some(end) = agents.join_next() => return exit_with_message(1, &format!("an agent stopped: {end:?}")),
-        };
-        let Ok(Some(line)) = line else { return ExitCode::from(u8::from(line.is_err())) };
-        let words = ["muster-agent", "run", "--simulate"].into_iter().chain(line.split_whitespace());
-        let Ok(Command::Run(args)) = Cli::try_parse_from(words).map(|cli| cli.command) else {
-            return exit_with_message(2, "each line must hold valid options of `muster-agent run`");
-        };
-        let settings = match load_settings(&args) {
-            Ok(settings) => Settings { exclusive: false, ..settings },
-            Err(code) => return code,
-        };
-        let executor = executor(&args, &settings, CancellationToken::new());
-        agents.spawn(session::run(settings, executor, CancellationToken::new()));
-    }
-}
-
 fn load_settings(args: &RunArgs) -> Result<Settings, ExitCode> {
     let read = SettingsSources::from_process().and_then(|sources| settings(args, &sources));
     read.map_err(|error| exit_with_message(error.exit_code(), &error.to_string()))
 }
 
 fn executor(args: &RunArgs, settings: &Settings, shutdown: CancellationToken) -> Executor {
+    #[cfg(feature = "simulator")]
     if args.simulate {
-        let seed = args.simulate_as.clone().unwrap_or_default();
-        let faults = Some(args.place.state_dir.join("simulator.faults"));
-        let certificates = Some(args.place.state_dir.join("simulator.certificates"));
-        let versions = Some(args.place.state_dir.join("simulator.versions"));
-        let options = Options { seed, faults, certificates, versions, ..Options::default() };
-        return Simulator::new(options).into();
+        return super::simulation::executor(args);
     }
     // The agent tags its child processes with its state directory, which no other agent uses. So
     // after a restart it can find those that it left running.

@@ -11,7 +11,7 @@ use muster_common::text;
 use super::environment::Environment;
 use super::{EnrolmentArgs, RunArgs, firmware};
 use crate::device_key::DeviceKeyLocations;
-use crate::facts::{self, KernelArguments, Sources};
+use crate::facts::{KernelArguments, Sources};
 use crate::identity;
 use crate::settings::{FactSource, FileSettings, RequestedAttributes, SAVED_SETTINGS_FILE, Settings, Token};
 use crate::url::{ServerUrl, UrlError};
@@ -284,8 +284,9 @@ fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, 
     let once = ONCE_TIMEOUT_SECS;
     let connect_timeout = args.connect_timeout.or(args.once.then_some(once)).map(Duration::from_secs);
     let facts = match &args.simulate_as {
-        Some(name) => FactSource::Given(Box::new(facts::simulated(name))),
-        None => FactSource::Machine(Sources::new(&args.place.root, &args.place.dmi_dir)),
+        #[cfg(feature = "simulator")]
+        Some(name) => FactSource::Given(Box::new(crate::facts::simulated(name))),
+        _ => FactSource::Machine(Sources::new(&args.place.root, &args.place.dmi_dir)),
     };
     Ok(Settings {
         token,

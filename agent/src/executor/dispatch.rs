@@ -4,7 +4,7 @@ use crate::instruction::JobKind;
 use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::{Kubeadm, cni_state, kubelet_certificate};
 use crate::jobs::virtual_ip::{self, preflight};
-use crate::jobs::{Job, JobReporter, etcd_backup, failed, os_install, reboot, update};
+use crate::jobs::{Job, JobReporter, etcd_backup, failed, host_settings, os_install, reboot, update};
 use crate::report::JobResult;
 
 impl Kubeadm {
@@ -69,11 +69,10 @@ impl Kubeadm {
             JobKind::RestartKubelet => self.register_again(&job).await,
             JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
             JobKind::PreparePatch | JobKind::Patch => Box::pin(self.patch(&job, reporter)).await,
-            JobKind::InstallSoftware
-            | JobKind::CheckUpdate
+            JobKind::InstallSoftware => Box::pin(self.install(&job, reporter)).await,
+            JobKind::PrepareHost | JobKind::UpdateHost => Box::pin(self.update_host(&job, reporter)).await,
+            JobKind::CheckUpdate
             | JobKind::ImportImages
-            | JobKind::PrepareHost
-            | JobKind::UpdateHost
             | JobKind::PrepareImages
             | JobKind::PrepareUpdate
             | JobKind::UpgradeEtcd
@@ -88,7 +87,7 @@ impl Kubeadm {
     /// a power loss.
     pub async fn take_over(&self) {
         self.host.end_orphans().await;
-        if let Err(error) = update::recover_network(self.host.as_ref()).await {
+        if let Err(error) = host_settings::network::recover(self.host.as_ref()).await {
             tracing::error!(%error, "cannot revert an unconfirmed network");
         }
         virtual_ip::resume(self.host.as_ref());

@@ -7,12 +7,13 @@ mod cluster_configuration;
 mod download;
 mod files;
 mod salvage;
+#[cfg(feature = "simulator")]
 mod simulated;
 #[cfg(test)]
 mod tests;
 
 use std::fs::File;
-use std::io::{self, Seek as _, Write as _};
+use std::io::{self, Seek as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
@@ -25,8 +26,8 @@ use tokio::io::AsyncReadExt as _;
 
 use crate::clients::upload::SnapshotMetadata;
 use crate::clients::{ClusterHost, api, etcd};
+use crate::host::Host;
 use crate::host::static_pods::{API, ETCD};
-use crate::host::{Host, clock};
 use crate::jobs::configuration::manifest;
 use crate::jobs::deadline::Deadline;
 use crate::jobs::{Job, JobReporter};
@@ -41,6 +42,7 @@ pub(crate) enum Source<'a> {
     /// A real control plane.
     Host(&'a dyn ClusterHost),
     /// A simulated control plane that runs this Kubernetes version. Its snapshot is fake.
+    #[cfg(feature = "simulator")]
     Simulated(&'a str),
 }
 
@@ -63,11 +65,14 @@ async fn copy_and_send(source: Source<'_>, job: &Job, reporter: &JobReporter) ->
     };
     let (preamble, file) = match source {
         Source::Host(host) => Box::pin(capture(host, &job.node_name, &job.state_dir, *without_quorum)).await?,
-        Source::Simulated(version) => simulate(job, version).map_err(|error| unwritten(&job.state_dir, &error))?,
+        #[cfg(feature = "simulator")]
+        Source::Simulated(version) => {
+            simulated::snapshot(job, version).map_err(|error| unwritten(&job.state_dir, &error))?
+        }
     };
     let (first, trailer) = (preamble.encode().map_err(|error| invalid(error.to_string()))?, preamble.trailer());
     let bytes = preamble.database_bytes + (first.len() + trailer.len()) as u64;
-    let described = SnapshotMetadata { bytes, simulated: matches!(source, Source::Simulated(_)) };
+    let described = SnapshotMetadata { bytes, simulated: !matches!(source, Source::Host(_)) };
     let plain = first.as_slice().chain(tokio::fs::File::from_std(file)).chain(trailer.as_slice());
     upload.send(id, described, plain).await.map_err(unsent)
 }
@@ -154,25 +159,7 @@ fn describe(files: &Files, database: &bolt::Database) -> SnapshotInfo {
 fn image_version(image: &str) -> Option<String> {
     let (_, tag) = image.split('@').next()?.rsplit('/').next()?.split_once(':')?;
     let version = tag.trim_start_matches('v').split(|c: char| !c.is_ascii_digit() && c != '.').next()?;
-    (version.split('.').filter(|number| !number.is_empty()).count() == 3).then(|| version.to_owned())
-}
-
-/// Builds a simulated machine's snapshot. Its revision is the time in Unix milliseconds, so that it
-/// grows across machines.
-fn simulate(job: &Job, kubernetes_version: &str) -> io::Result<(Preamble, File)> {
-    let info = SnapshotInfo {
-        node_name: job.node_name.clone(),
-        address: String::new(),
-        kubernetes_version: kubernetes_version.to_owned(),
-        etcd_version: simulated::VERSION.to_owned(),
-        revision: clock::unix_ms(),
-        identity: DataIdentity::default(),
-    };
-    let (database, (mut file, _)) = (simulated::database(info.revision), unnamed_file(&job.state_dir)?);
-    file.write_all(&database)?;
-    file.rewind()?;
-    let info = json!(info).to_string().into_bytes();
-    Ok((Preamble { info, database_bytes: database.len() as u64, ..Preamble::default() }, file))
+    muster_model::release::parse_version(version).map(|version| version.to_string())
 }
 
 fn invalid(why: String) -> Failure {

@@ -20,6 +20,7 @@ use crate::clients::api;
 use crate::host::static_pods::API;
 use crate::host::{commands, manifests};
 use crate::instruction::{JobKind, Mode, PayloadFile};
+use crate::jobs::ca_rotation::files::DesiredPki;
 use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::render::ConfigMaps;
 use crate::jobs::configuration::sans::configured_sans;
@@ -31,7 +32,6 @@ use crate::jobs::kubeadm::{
     kubelet_certificate, logs, membership,
 };
 use crate::jobs::reset::{pod_network, preserved_files};
-use crate::jobs::update::pki::files::DesiredPki;
 use crate::jobs::{Job, JobReporter};
 use crate::preflight::{JoinProgress, Requirements};
 use crate::report::{EtcdMembers, Failure, JobResult, Observations, Tristate};

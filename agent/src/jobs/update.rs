@@ -6,38 +6,33 @@
 //! them with the node's, and [`transaction`] installs them, waits for the restarted components and
 //! rolls back if they fail. [`binaries`] and [`images`] fetch what a new version needs.
 //!
-//! The [`install`] job uses the same downloads, packages and imports before a machine joins.
+//! The jobs of other features, such as installs, patches and CA rotations, take these steps through [`Upgrade`].
 
 mod archives;
-mod binaries;
+pub(in crate::jobs) mod binaries;
 pub(crate) mod certificates;
-mod change;
+pub(in crate::jobs) mod change;
 mod check;
 pub(crate) mod checkpoint;
 mod control_plane;
 pub(super) mod credentials;
 pub(crate) mod encryption;
 mod etcd;
-mod health;
-mod host;
+pub(in crate::jobs) mod health;
 mod images;
-mod install;
 mod installed;
 pub(crate) mod kubeconfigs;
 mod kubelet;
 mod kubelet_flags;
-mod kubelet_restart;
 mod leases;
-mod leave;
 mod packages;
-mod patch;
-pub(crate) mod pki;
 mod plan;
+mod pod_readiness;
 mod probe;
 pub(super) mod renewal;
 mod repair;
 pub(crate) mod restart;
-mod runtime;
+pub(in crate::jobs) mod runtime;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transaction;
@@ -49,6 +44,7 @@ use muster_model::artifact::FROM_SERVERS;
 use muster_model::maintenance::upgrade::Target;
 use muster_model::release::VersionNumbers;
 use serde_json::Value;
+use tokio::sync::MutexGuard;
 use tokio::time::{Instant, sleep};
 
 use crate::clients::ClusterHost;
@@ -70,16 +66,15 @@ use crate::preflight::JoinProgress;
 use crate::report::{JobResult, Observations, Progress};
 use checkpoint::KUBELET_FILES;
 use credentials::HealthBefore;
-pub(crate) use host::network::recover as recover_network;
 
 /// The minimum and maximum interval between polls in an upgrade job. The interval grows during a
 /// long wait, to limit the load on the API server.
 const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
 /// How long an upgrade job retries while the API server or etcd is unavailable, for example because
 /// another control-plane node is restarting.
-const OUTAGE_TIMEOUT: Duration = Duration::from_secs(90);
+pub(in crate::jobs) const OUTAGE_TIMEOUT: Duration = Duration::from_secs(90);
 /// The timeout for static Pods or a Node to become ready again. It matches kubeadm's.
-const READY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+pub(in crate::jobs) const READY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// The timeout for a download, a package manager or `kubeadm upgrade`.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(40 * 60);
 /// The maximum number of attempts at `kubeadm upgrade` or an image pull.
@@ -95,16 +90,16 @@ const ROLLBACK_RESULT_BYTES: usize = 256;
 pub(super) struct Upgrade<'a> {
     pub(super) kubeadm: &'a Kubeadm,
     pub(super) host: &'a dyn ClusterHost,
-    job: &'a Job,
-    reporter: &'a JobReporter,
+    pub(in crate::jobs) job: &'a Job,
+    pub(in crate::jobs) reporter: &'a JobReporter,
     pub(super) scrubber: Scrubber,
-    target: Target,
+    pub(in crate::jobs) target: Target,
     /// The job's start time in Unix milliseconds. Logs are read from this time on.
     started_at_ms: u64,
 }
 
 /// Checks whether a string from the server is safe to use in a path or as a command argument.
-fn is_plain(word: &str) -> bool {
+pub(in crate::jobs) fn is_plain(word: &str) -> bool {
     word.starts_with(|c: char| c.is_ascii_alphanumeric())
         && word.bytes().all(|c| c.is_ascii_alphanumeric() || b"._+-".contains(&c))
 }
@@ -119,7 +114,7 @@ fn check_target(target: &Target) -> Result<(), String> {
     check_files(target)
 }
 
-fn check_files(target: &Target) -> Result<(), String> {
+pub(in crate::jobs) fn check_files(target: &Target) -> Result<(), String> {
     let invalid = target.files.iter().find(|file| {
         let is_location =
             file.url == FROM_SERVERS || ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
@@ -158,38 +153,18 @@ pub(crate) async fn take_over(host: &dyn Host) {
 }
 
 impl Kubeadm {
-    /// Runs an update job, `prepare-host` or `install-software`. The job's argument is a [`Target`].
+    /// Runs a job of an upgrade or a configuration change. The job's argument is a [`Target`].
     pub(crate) async fn upgrade(&self, job: &Job, reporter: &JobReporter) -> JobResult {
-        let Some(mut target) = job.argument.update_target().cloned() else {
-            return JobResult::Failed(job.wrong_argument());
+        let upgrade = match Upgrade::for_target(self, job, reporter) {
+            Ok(upgrade) => upgrade,
+            Err(refused) => return refused,
         };
-        if let Err(why) = check_target(&target) {
-            return failed(Cause::PayloadUnreadable, format!("invalid update request: {why}"));
-        }
-        let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
-        if let Some(applied) = configuration::applied(host) {
-            // The cluster file may already name a directory that this node does not use yet.
-            target.patches = applied.kubelet.patches;
-        }
-        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
-        if job.kind == JobKind::CheckUpdate {
-            return Box::pin(upgrade.check_update()).await.map_or_else(|outcome| outcome, JobResult::Succeeded);
-        }
         let outcome = match job.kind {
+            JobKind::CheckUpdate => return JobResult::of(Box::pin(upgrade.check_update()).await),
             JobKind::ImportImages => Box::pin(upgrade.import_images()).await,
-            JobKind::PrepareHost | JobKind::UpdateHost => Box::pin(upgrade.configure_host()).await,
             _ => Box::pin(upgrade.execute()).await,
         };
-        if job.kind.is_install() {
-            // The server would otherwise evaluate a preflight report from before the installation.
-            if outcome.is_ok() || job.kind == JobKind::PrepareHost {
-                reporter.send_preflight(Box::pin(self.preflight(JoinProgress::default())).await).await;
-            }
-        } else if !job.kind.prepares_update() && outcome != Err(JobResult::Stopped) {
-            // The server uses the versions and digests in this report to start the next job.
-            reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
-        }
-        outcome.map_or_else(|outcome| outcome, JobResult::Succeeded)
+        upgrade.conclude(outcome).await
     }
 
     /// Restarts the static Pods that still use the credentials that `transaction` replaced, and
@@ -201,15 +176,51 @@ impl Kubeadm {
         job: &Job,
         reporter: &JobReporter,
     ) -> Result<Vec<&'static str>, JobResult> {
-        let (host, scrubber, target) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub), Target::default());
-        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
+        let upgrade = Upgrade::new(self, job, reporter, Target::default());
         Box::pin(upgrade.restart_stale(transaction, before)).await
     }
 }
 
-impl Upgrade<'_> {
-    async fn execute(&self) -> Result<Observations, JobResult> {
-        let _files = self.kubeadm.drift.files.lock().await;
+impl<'a> Upgrade<'a> {
+    /// Creates the context of a job that begins now.
+    pub(super) fn new(kubeadm: &'a Kubeadm, job: &'a Job, reporter: &'a JobReporter, target: Target) -> Self {
+        let (host, scrubber) = (kubeadm.host.as_ref(), Scrubber::new(&job.payload.scrub));
+        Self { kubeadm, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() }
+    }
+
+    /// Creates the context of a job whose argument is a [`Target`]. Fails if that is missing or invalid.
+    pub(super) fn for_target(kubeadm: &'a Kubeadm, job: &'a Job, reporter: &'a JobReporter) -> Result<Self, JobResult> {
+        let mut target =
+            job.argument.update_target().cloned().ok_or_else(|| JobResult::Failed(job.wrong_argument()))?;
+        check_target(&target)
+            .map_err(|why| failed(Cause::PayloadUnreadable, format!("invalid update request: {why}")))?;
+        if let Some(applied) = configuration::applied(kubeadm.host.as_ref()) {
+            // The cluster file may already name a directory that this node does not use yet.
+            target.patches = applied.kubelet.patches;
+        }
+        Ok(Self::new(kubeadm, job, reporter, target))
+    }
+
+    /// Reports the machine's new state, and returns the job's result.
+    pub(super) async fn conclude(&self, outcome: Result<Observations, JobResult>) -> JobResult {
+        let kind = self.job.kind;
+        let progress = if kind.is_install() {
+            // The server would otherwise evaluate a preflight report from before the installation.
+            (outcome.is_ok() || kind == JobKind::PrepareHost).then(JoinProgress::default)
+        } else {
+            // The server uses the versions and digests in this report to start the next job.
+            let has_changed = !kind.prepares_update() && outcome != Err(JobResult::Stopped);
+            has_changed.then_some(JoinProgress { joined: true, begun: true })
+        };
+        if let Some(progress) = progress {
+            self.reporter.send_preflight(Box::pin(self.kubeadm.preflight(progress)).await).await;
+        }
+        JobResult::of(outcome)
+    }
+
+    /// Locks the node's files against the drift check, and waits until no kubeadm runs.
+    pub(super) async fn lock_files(&self) -> Result<MutexGuard<'a, ()>, JobResult> {
+        let files = self.kubeadm.drift.files.lock().await;
         // The agent's own preflight checks also run kubeadm briefly.
         let started_at = Instant::now();
         while self.kubeadm.is_kubeadm_running() {
@@ -221,30 +232,33 @@ impl Upgrade<'_> {
             )
             .await?;
         }
-        if self.is_install() {
-            self.check_not_member()?;
-        }
+        Ok(files)
+    }
+
+    /// Completes or rolls back the work of an interrupted job.
+    pub(super) async fn resume(&self) -> Result<(), JobResult> {
+        Box::pin(self.recover_runtime()).await?;
+        Box::pin(self.resume_restart()).await?;
+        Box::pin(self.resume_transaction()).await
+    }
+
+    async fn execute(&self) -> Result<Observations, JobResult> {
+        let _files = self.lock_files().await?;
         take_over(self.host).await;
         // The staging directory may belong to a failed upgrade that is retried later.
-        if self.is_upgrade() && !self.job.kind.updates_pki() {
+        if self.is_upgrade() {
             self.open_stage()?;
         }
         if self.job.kind == JobKind::RepairControlPlane {
             return Box::pin(self.repair()).await;
-        } else if !self.job.kind.prepares_update() && !self.is_install() {
-            Box::pin(self.recover_runtime()).await?;
-            Box::pin(self.resume_restart()).await?;
-            Box::pin(self.resume_transaction()).await?;
-        }
-        if self.job.kind.updates_pki() {
-            return Box::pin(self.apply_pki()).await;
+        } else if !self.job.kind.prepares_update() {
+            self.resume().await?;
         }
         self.checkpoint_tmp_dirs()?;
         let outcome = match self.job.kind {
             JobKind::PrepareUpdate | JobKind::UpdateControlPlane | JobKind::UpdateKubelet if !self.is_upgrade() => {
                 Box::pin(self.reconfigure()).await
             }
-            JobKind::InstallSoftware => Box::pin(self.install_software()).await,
             JobKind::UpdateKubeconfigs => Box::pin(self.update_kubeconfigs()).await,
             JobKind::PrepareImages | JobKind::PrepareUpdate => Box::pin(self.fetch()).await,
             JobKind::UpgradeEtcd => Box::pin(self.upgrade_etcd()).await,
@@ -257,6 +271,11 @@ impl Upgrade<'_> {
             self.clean_up(outcome.is_ok());
         }
         outcome
+    }
+
+    /// Checks whether the job prepares a machine that has not joined.
+    fn is_install(&self) -> bool {
+        self.job.kind == JobKind::InstallSoftware
     }
 
     /// Checks whether the job upgrades Kubernetes, as opposed to applying a configuration.
@@ -344,17 +363,23 @@ impl Upgrade<'_> {
         self.check_processes_visible(&PODS)
     }
 
-    fn deadline(&self) -> Deadline<'_> {
+    pub(in crate::jobs) fn deadline(&self) -> Deadline<'_> {
         Deadline::of(self.job, self.reporter)
     }
 
-    fn phase(&self, word: &str) {
+    pub(in crate::jobs) fn phase(&self, word: &str) {
         self.reporter.progress(Progress::Phase(word.to_owned()));
     }
 
     /// Sleeps for one polling interval. Fails with `problem` once `limit` has elapsed since
     /// `started_at`.
-    async fn pause(&self, started_at: Instant, limit: Duration, cause: Cause, problem: &str) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn pause(
+        &self,
+        started_at: Instant,
+        limit: Duration,
+        cause: Cause,
+        problem: &str,
+    ) -> Result<(), JobResult> {
         if started_at.elapsed() >= limit {
             return Err(failed(cause, format!("after {} s: {problem}", limit.as_secs())));
         }

@@ -1,13 +1,15 @@
-//! Durations in Go's notation, which kubeadm and the Kubernetes components use.
+//! Durations in Go's notation, which kubeadm and the Kubernetes components use. Muster's own options add days.
 
+use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Parses a duration like Go's `time.ParseDuration`, but rejects negative values.
+/// The units and their lengths in seconds. If two share a prefix, the longer name comes first.
+const UNITS: [(&str, f64); 8] =
+    [("d", 86_400.0), ("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("h", 3600.0), ("m", 60.0), ("s", 1.0)];
+
+/// Parses a duration such as `500ms`, `1h30m` or `7d`. Returns `None` if it is malformed or negative.
 #[must_use]
-pub fn go_duration(text: &str) -> Option<Duration> {
-    // Factors are in seconds. If two units share a prefix, the longer one must come first.
-    const UNITS: [(&str, f64); 7] =
-        [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("h", 3600.0), ("m", 60.0), ("s", 1.0)];
+pub fn parse(text: &str) -> Option<Duration> {
     if text == "0" {
         return Some(Duration::ZERO);
     }
@@ -20,4 +22,23 @@ pub fn go_duration(text: &str) -> Option<Duration> {
         rest = &after[unit.len()..];
     }
     Duration::try_from_secs_f64(seconds?).ok()
+}
+
+/// Parses a duration like Go's `time.ParseDuration`, which knows no days. Rejects negative values.
+#[must_use]
+pub fn go_duration(text: &str) -> Option<Duration> {
+    parse(text).filter(|_| !text.contains('d'))
+}
+
+/// Formats a duration in Go's notation, to the millisecond and without zero parts: `1h5s`, `500ms` or `0s`.
+#[must_use]
+pub fn format(duration: Duration) -> String {
+    let (mut text, mut rest_ms) = (String::new(), duration.as_millis());
+    for (unit, length_ms) in [("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)] {
+        if rest_ms >= length_ms {
+            _ = write!(text, "{}{unit}", rest_ms / length_ms);
+            rest_ms %= length_ms;
+        }
+    }
+    if text.is_empty() { "0s".to_owned() } else { text }
 }

@@ -29,6 +29,7 @@
 //! ```
 
 pub mod addon;
+pub mod address;
 pub mod agent_release;
 pub mod artifact;
 pub mod ca_rotation;

@@ -30,6 +30,7 @@ pub mod audit_signature;
 mod config;
 pub mod device_key;
 mod identity;
+pub mod kubeconfig;
 mod peer;
 mod pin;
 pub mod sealing;

@@ -7,6 +7,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use muster_secrets::seal::SecretText;
+use muster_trust::kubeconfig::Kubeconfig;
 
 use super::endpoint::Endpoint;
 use super::token::BootstrapToken;
@@ -69,8 +70,7 @@ impl Discovery<'_> {
 
 /// Returns the URL of the first cluster in a kubeconfig, as it is written.
 fn server_of(kubeconfig: &str) -> Option<String> {
-    let read = crate::live_document::parse("kubeconfig", kubeconfig).ok()?;
-    read["clusters"][0]["cluster"]["server"].as_str().map(str::to_owned)
+    Kubeconfig::parse(kubeconfig.as_bytes()).ok()?.first_cluster()?.server.clone()
 }
 
 /// Returns the `HOST:PORT` endpoint in the kubeconfig of `cluster-info` or kube-proxy, or `None` if

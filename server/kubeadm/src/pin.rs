@@ -5,6 +5,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_trust::Pin;
+use muster_trust::kubeconfig::Kubeconfig;
 use rustls_pki_types::pem::{self, PemObject as _, SectionKind};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
@@ -77,11 +78,10 @@ pub fn pins_of_file(content: &[u8]) -> Result<Vec<Pin>, PinError> {
 
 /// Returns the deduplicated certificates in `clusters[].cluster.certificate-authority-data`.
 fn cas_of_kubeconfig(text: &str) -> Vec<u8> {
-    let options = serde_saphyr::options! { with_snippet: false };
-    let Ok(tree) = serde_saphyr::from_str_with_options::<serde_json::Value>(text, options) else { return Vec::new() };
+    let Ok(kubeconfig) = Kubeconfig::parse(text.as_bytes()) else { return Vec::new() };
     let mut cas: Vec<Vec<u8>> = Vec::new();
-    for cluster in tree["clusters"].as_array().into_iter().flatten() {
-        let data = cluster["cluster"]["certificate-authority-data"].as_str();
+    for (_, cluster) in kubeconfig.clusters() {
+        let data = cluster.certificate_authority_data.as_ref();
         let ca = data.and_then(|data| STANDARD.decode(data.trim()).ok());
         cas.extend(ca.filter(|ca| !cas.contains(ca)));
     }

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use muster_kubeadm::controller_rbac::GROUP;
 use muster_secrets::pki::{
     ClientTerms, LINK_LIFETIME_MS, file, issue_until,
-    kubeconfig::{Kubeconfig, KubeconfigCredentials},
+    kubeconfig::{ClusterLogin, KubeconfigCredentials},
 };
 use muster_secrets::seal::SecretText;
 use muster_state::record::{Cluster, Credentials};
@@ -88,9 +88,9 @@ fn certified_by(
     Ok(Some(issue_until(ca, &key, terms, now_ms, now_ms.saturating_add(lifetime_ms))?))
 }
 
-fn open(server: &Server, cluster: &Cluster, credentials: &Credentials) -> anyhow::Result<Kubeconfig> {
+fn open(server: &Server, cluster: &Cluster, credentials: &Credentials) -> anyhow::Result<ClusterLogin> {
     let text = Secret::Credentials(&cluster.id).open_text(&server.keys()?.sealer, &credentials.secret)?;
-    Ok(Kubeconfig::parse(&text)?)
+    Ok(ClusterLogin::parse(&text)?)
 }
 
 /// Converts a kubeconfig's user credentials into a [`LinkCredential`].

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, anyhow};
 use muster_kubeadm::{certificate_key::CertificateKey, config::ca_lifetime, subnets, token::BootstrapToken};
-use muster_secrets::pki::{ClusterPki, import, kubeconfig::Kubeconfig};
+use muster_secrets::pki::{ClusterPki, import, kubeconfig::ClusterLogin};
 use muster_state::{
     ClusterId, NodeTokens, Request, TokenId,
     command::CreateCluster,
@@ -33,7 +33,7 @@ pub struct ImportedCluster {
     /// The cluster's PKI files, or only its `ca.crt`.
     pub files: PkiFiles,
     /// Credentials for the cluster's Kubernetes API.
-    pub kubeconfig: Option<Kubeconfig>,
+    pub kubeconfig: Option<ClusterLogin>,
     /// The reason why control-plane nodes cannot be added to the imported cluster. Empty if they
     /// can be added.
     pub workers_only: String,

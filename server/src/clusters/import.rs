@@ -7,7 +7,7 @@ use muster_kubeadm::{
     version::KubernetesVersion,
 };
 use muster_model::{KubeadmFields, claim::word};
-use muster_secrets::pki::{file, kubeconfig::Kubeconfig};
+use muster_secrets::pki::{file, kubeconfig::ClusterLogin};
 use muster_state::{
     ClusterId, NodeTokens, Request, State,
     record::{CaCertificate, Certificates, ClusterSpec, Pool, Role},
@@ -28,7 +28,7 @@ pub struct Import {
     /// The cluster's PKI files. May be empty.
     pub files: PkiFiles,
     /// Credentials for the cluster's Kubernetes API.
-    pub kubeconfig: Option<Kubeconfig>,
+    pub kubeconfig: Option<ClusterLogin>,
     /// The configuration that was read from the running cluster's Kubernetes API.
     pub found: Option<Survey>,
 }
@@ -97,7 +97,7 @@ pub async fn run(
 /// configuration.
 fn merge_cluster_config(
     spec: &mut ClusterSpec,
-    kubeconfig: &Kubeconfig,
+    kubeconfig: &ClusterLogin,
     found: &Survey,
 ) -> Result<Vec<String>, OperationError> {
     let mut left_out = Vec::new();
@@ -187,7 +187,7 @@ fn shared_ca_note(state: &State, name: &str, files: &PkiFiles) -> Option<String>
 
 /// Checks that the imported `ca.crt` contains the kubeconfig's CA. If `files` has no `ca.crt`, adds
 /// the kubeconfig's CA under that name.
-fn ca(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
+fn ca(files: &mut PkiFiles, kubeconfig: &ClusterLogin) -> Result<(), OperationError> {
     let known = files.0.entry(file::CA_CRT.to_owned()).or_insert_with(|| kubeconfig.ca.clone().into_bytes());
     if kubeconfig.trusts_only_cas_in(&String::from_utf8_lossy(known)) {
         return Ok(());

@@ -1,6 +1,6 @@
 //! Replaces the kubeconfig of an imported cluster, for example before its credentials expire.
 
-use muster_secrets::pki::kubeconfig::Kubeconfig;
+use muster_secrets::pki::kubeconfig::ClusterLogin;
 use muster_secrets::seal::Sealer;
 use muster_state::{
     ClusterId, Request,
@@ -20,7 +20,7 @@ pub async fn run(
     server: &Server,
     request: Request,
     id: &ClusterId,
-    kubeconfig: &Kubeconfig,
+    kubeconfig: &ClusterLogin,
 ) -> Result<(), OperationError> {
     let cluster = server.cluster(id)?;
     check(server, &cluster, kubeconfig)?;
@@ -30,7 +30,7 @@ pub async fn run(
 }
 
 /// Checks, without connecting to its server, that a kubeconfig may become that of `cluster`.
-pub(crate) fn check(server: &Server, cluster: &Cluster, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
+pub(crate) fn check(server: &Server, cluster: &Cluster, kubeconfig: &ClusterLogin) -> Result<(), OperationError> {
     let invalid = |problem: String| OperationError::invalid("kubeconfig", problem);
     if cluster.origin != Origin::Imported {
         return Err(invalid(
@@ -51,9 +51,9 @@ pub(crate) fn seal(
     sealer: &Sealer,
     cluster: &ClusterId,
     revision: u64,
-    kubeconfig: &Kubeconfig,
+    kubeconfig: &ClusterLogin,
 ) -> anyhow::Result<Credentials> {
     let secret = Secret::Credentials(cluster).seal(sealer, revision, kubeconfig.render().expose().as_bytes())?;
-    let Kubeconfig { server, .. } = kubeconfig;
+    let ClusterLogin { server, .. } = kubeconfig;
     Ok(Credentials { secret, server: server.clone(), user: kubeconfig.user(), not_after_ms: kubeconfig.not_after_ms() })
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use muster_model::duration;
 use serde::{Deserialize, Serialize};
 
 /// The maximum duration of a setting. Anything longer than a day is probably a typo.
@@ -30,7 +31,7 @@ impl TryFrom<String> for Span {
 
     fn try_from(text: String) -> Result<Self, String> {
         let wrong = || format!("{text:?} is not a duration; write it like 500ms, 10s or 5m, at most 24h");
-        let span = humantime::parse_duration(&text).ok().filter(|span| *span <= MAX);
+        let span = duration::parse(&text).filter(|span| *span <= MAX);
         span.map(Self).ok_or_else(wrong)
     }
 }
@@ -43,7 +44,7 @@ impl From<Span> for String {
 
 impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        humantime::format_duration(self.0).fmt(f)
+        f.write_str(&duration::format(self.0))
     }
 }
 

@@ -166,7 +166,7 @@ fn add_control_plane(required: &mut Requirements, settings: &NodeSettings<'_>, i
         let named = flag(&fields.cluster["controllerManager"]["extraArgs"], "flex-volume-plugin-dir");
         required.volume_plugin_dir = named.unwrap_or_else(|| VOLUME_PLUGIN_DIR.to_owned());
     }
-    required.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(ca).collect();
+    required.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(address_of).collect();
 }
 
 /// Returns the paths of the files that Muster writes on a node in `pool` when it joins: those from
@@ -196,9 +196,8 @@ fn stage(cluster: &Cluster, placement: &Placement) -> Stage {
 }
 
 /// Returns the `HOST:PORT` of a URL, or `None` if it has no port.
-fn ca(url: &Value) -> Option<String> {
-    let ca = url.as_str()?.split_once("://")?.1.split('/').next()?.rsplit('@').next()?;
-    ca.rsplit_once(':')?.1.parse::<u16>().ok().map(|_| ca.to_owned())
+fn address_of(url: &Value) -> Option<String> {
+    muster_model::address::Address::of_url(url.as_str()?).map(|address| address.to_string())
 }
 
 /// Returns the files and directories that must exist on a control-plane node before kubeadm runs.

@@ -9,7 +9,7 @@ use muster_kubeadm::{
     import_compatibility::{Lookup, REQUIRED_OBJECTS, Survey},
     version::KubernetesVersion,
 };
-use muster_secrets::pki::kubeconfig::Kubeconfig;
+use muster_secrets::pki::kubeconfig::ClusterLogin;
 use muster_state::{
     limits::NAMED_NODES_MAX,
     record::{LinkCondition, Role},
@@ -46,7 +46,7 @@ const UNVERSIONED_KUBELET_CONFIG_MINOR: u32 = 24;
 /// # Errors
 /// Returns a message if the kubeconfig is invalid, a required request fails, or the kubeadm
 /// configuration cannot be parsed.
-pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
+pub async fn survey(kubeconfig: &ClusterLogin) -> Result<Survey, String> {
     let client = connect(kubeconfig)?;
     let failed = |error: LinkError| format!("{}: {error}{}", kubeconfig.server, advice(&error));
     let version = with_timeout("version", client.apiserver_version()).await.map_err(failed)?.git_version;
@@ -151,7 +151,7 @@ async fn inspect_components(client: &Client, version: String) -> Survey {
     }
 }
 
-fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {
+fn connect(kubeconfig: &ClusterLogin) -> Result<Client, String> {
     let server: Endpoint = kubeconfig.server.parse().map_err(|err| format!("server {err}"))?;
     let credential = client_identity::from_login(&kubeconfig.login).map_err(|err| err.to_string())?;
     let api = Transport::new(None, &kubeconfig.ca, Some(credential));

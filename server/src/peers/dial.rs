@@ -172,7 +172,7 @@ pub(super) fn describe_error(error: &(dyn StdError + 'static)) -> String {
             // This text is also shown on other machines, so it does not say "this machine's clock".
             VerifyError::NotYetValid { now_s, not_before_s } => format!(
                 "its certificate is not valid for another {}: its clock is ahead, or the caller's clock is behind",
-                humantime::format_duration(Duration::from_secs(not_before_s.saturating_sub(now_s)))
+                muster_model::duration::format(Duration::from_secs(not_before_s.saturating_sub(now_s)))
             ),
             refused => refused.to_string(),
         };

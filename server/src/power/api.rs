@@ -1,11 +1,13 @@
 //! RPCs that bind BMCs, read their power states, and request work on machines.
 
+use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use muster_model::{
+    address::{Address, HTTPS_PORT},
     claim,
-    host::{is_host, split_url},
+    host::is_host,
 };
 use muster_proto::admin::v1::{
     BindBmcRequest, Bmc as Wire, BmcList, BmcRequest, ListBmcsRequest, OperationList, PowerRequest,
@@ -57,17 +59,14 @@ async fn ask<T>(requests: impl Future<Output = Result<T, BmcError>>) -> Result<T
 
 /// Splits a BMC's URL into `HOST:PORT` and the path of its system, which may be empty.
 fn parse_url(url: &str) -> Option<(String, String)> {
-    let (scheme, rest) = url.split_once("://").unwrap_or(("https", url));
-    let url = format!("https://{rest}");
-    let (_, authority, path) = split_url(&url).filter(|_| SCHEMES.contains(&scheme))?;
-    let (host, port) = match authority.rsplit_once(':').filter(|_| !is_host(authority) && !authority.ends_with(']')) {
-        Some((host, port)) => (host, port.parse().ok()?),
-        None => (authority, 443),
-    };
-    let host = host.trim_matches(['[', ']']).to_ascii_lowercase();
-    let path = if ["/redfish/v1", "/redfish/v1/Systems"].contains(&path) { "" } else { path };
-    (is_host(&host) && (path.is_empty() || is_own_path(path)))
-        .then(|| (muster_dial::authority(&host, port), path.to_owned()))
+    if let Ok(address) = url.parse::<Ipv6Addr>() {
+        return Some((format!("[{address}]:{HTTPS_PORT}"), String::new()));
+    }
+    let scheme = url.split_once("://").map_or("https", |(scheme, _)| scheme);
+    let (address, path) = Address::with_path(url, HTTPS_PORT).ok().filter(|_| SCHEMES.contains(&scheme))?;
+    let path = if ["/redfish/v1", "/redfish/v1/Systems"].contains(&path.as_str()) { String::new() } else { path };
+    let is_valid = is_host(&address.host().to_ascii_lowercase()) && (path.is_empty() || is_own_path(&path));
+    is_valid.then(|| (address.to_string().to_ascii_lowercase(), path))
 }
 
 /// Parses a fingerprint as Muster, OpenSSL or a browser prints it.

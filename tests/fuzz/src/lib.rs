@@ -19,7 +19,7 @@ use muster_kubeadm::{certificate_key::CertificateKey, cluster_spec, discovery, k
 use muster_model::{ClusterSpec, Pool};
 use muster_secrets::backup::testing::{archive_input, backup_bytes};
 use muster_secrets::backup::{BackupFile, BackupKey, Encryptor, ExpectedSigner};
-use muster_secrets::pki::{self, CertificateRequest, kubeconfig::Kubeconfig};
+use muster_secrets::pki::{self, CertificateRequest, kubeconfig::ClusterLogin};
 use muster_server::offline::Contents;
 use muster_state::State;
 use muster_storage::{backend::Backend as _, record, segments::Segments};
@@ -100,9 +100,9 @@ fn x509(bytes: &[u8]) -> bool {
 
 fn kubeconfig(text: &str) -> bool {
     let _ = discovery::endpoint_of(text);
-    let Some(read) = accepted(Kubeconfig::parse(text)) else { return false };
+    let Some(read) = accepted(ClusterLogin::parse(text)) else { return false };
     accepted(read.check_dates(NOW_MS));
-    let stored = Kubeconfig::parse(read.render().expose()).expect("what is stored can be read again");
+    let stored = ClusterLogin::parse(read.render().expose()).expect("what is stored can be read again");
     assert_eq!(stored.user(), read.user());
     true
 }

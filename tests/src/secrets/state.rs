@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use muster_consensus::{NoPeers, Options};
-use muster_secrets::pki::kubeconfig::{Kubeconfig, KubeconfigCredentials};
+use muster_secrets::pki::kubeconfig::{ClusterLogin, KubeconfigCredentials};
 use muster_secrets::seal::{KeySource, OwnKeys, ProcessEnvironment, Sealer};
 use muster_server::context::keyring;
 use muster_server::context::sealed_secret::Secret;
@@ -52,7 +52,7 @@ fn add_cluster(inventory: &mut Inventory, sealer: &Sealer, cluster: &Cluster) ->
     }
     if let Some(given) = &cluster.credentials {
         let text = Secret::Credentials(&cluster.id).open_text(sealer, &given.secret)?;
-        match Kubeconfig::parse(&text).context("no kubeconfig")?.login {
+        match ClusterLogin::parse(&text).context("no kubeconfig")?.login {
             KubeconfigCredentials::Certificate { key, .. } => {
                 inventory.add_private_key(&format!("{name} kubeconfig's key"), key.expose().as_bytes())?;
             }

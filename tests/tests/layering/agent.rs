@@ -11,7 +11,8 @@ const LAYERS: [&str; 7] = [
     "url preflight instruction report identity device_key facts settings",
     "clients",
     "jobs jobs::deadline jobs::kubeadm jobs::artifact jobs::virtual_ip jobs::reboot jobs::os_updates \
-     jobs::configuration jobs::preflight jobs::reset jobs::update jobs::join jobs::certificate_renewal jobs::etcd_backup jobs::restore \
+     jobs::configuration jobs::preflight jobs::reset jobs::update jobs::host_settings jobs::install jobs::patch \
+     jobs::kubelet_restart jobs::removal jobs::ca_rotation jobs::join jobs::certificate_renewal jobs::etcd_backup jobs::restore \
      jobs::os_install jobs::self_update",
     "executor",
     "session",

@@ -13,7 +13,7 @@ use tonic::body::Body;
 use tonic::codegen::{Bytes, Service as _, StdError, http};
 use tonic::transport::Channel;
 
-use super::kubeconfig::Kubeconfig;
+use super::kubeconfig::CurrentContext;
 use super::{Request, Response};
 use crate::clients::connection;
 use crate::host::Host;
@@ -35,7 +35,7 @@ pub(crate) async fn send(
     request: &Request,
 ) -> Result<Response, Failure> {
     let invalid = |why: String| Failure::untouched(Cause::InvalidConfiguration, why);
-    let config = Kubeconfig::read(host, kubeconfig).map_err(invalid)?;
+    let config = CurrentContext::read(host, kubeconfig).map_err(invalid)?;
     let name = ServerName::try_from(address.map_or(config.server_name(), |_| SERVICE_NAME).to_owned());
     let name = name.map_err(|_| invalid(format!("{kubeconfig} has an invalid server name")))?;
     let address = address.map_or_else(|| config.address(), str::to_owned);

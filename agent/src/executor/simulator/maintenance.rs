@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::{SimulatedMachine, Simulator};
 use crate::instruction::JobKind;
-use crate::jobs::update::pki::files::DesiredPki;
+use crate::jobs::ca_rotation::files::DesiredPki;
 use crate::jobs::{Job, JobReporter};
 use crate::preflight::{Finding, Preflight};
 use crate::report::Failure;

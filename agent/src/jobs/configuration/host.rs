@@ -1,5 +1,5 @@
 //! The record of the host settings that the machine has, and its drift from them. The jobs that change
-//! them are in `jobs::update::host`.
+//! them are in `jobs::host_settings`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

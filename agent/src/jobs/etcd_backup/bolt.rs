@@ -9,6 +9,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
+use muster_model::release::parse_version;
 use sha2::{Digest as _, Sha256};
 
 pub(crate) const MAGIC: u32 = 0xED0C_DAED;
@@ -243,9 +244,8 @@ impl Walk<'_> {
                 database.revision = database.revision.max(u64::from_be_bytes(field(&value(8)?, 0)));
             }
             (Bucket::Metadata, b"clusterVersion" | b"storageVersion") => {
-                let numbers = |version: &str| version.split('.').map_while(|it| it.parse().ok()).collect::<Vec<u32>>();
                 let version = String::from_utf8_lossy(&value(32)?).into_owned();
-                if numbers(&version) > numbers(&database.version) {
+                if parse_version(&version) > parse_version(&database.version) {
                     database.version = version;
                 }
             }

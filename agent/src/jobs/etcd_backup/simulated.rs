@@ -1,9 +1,19 @@
 //! The fake etcd snapshot of a simulated machine: a bbolt database with a single entry that marks
 //! it as fake.
 
+use std::fs::File;
+use std::io::{self, Seek as _, Write as _};
+
+use muster_model::etcd::DataIdentity;
+use muster_model::restore::SnapshotInfo;
+use muster_trust::snapshot::Preamble;
+use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use super::bolt::{HEADER, KEY_BUCKET, LEAF, MAGIC, checksum};
+use super::unnamed_file;
+use crate::host::clock;
+use crate::jobs::Job;
 
 /// The etcd version that a simulated machine reports for its snapshots.
 pub(crate) const VERSION: &str = "3.6.5";
@@ -11,6 +21,24 @@ pub(crate) const PAGE: usize = 4096;
 const META: u16 = 4;
 const FREE_LIST: u16 = 16;
 const TEXT: &[u8] = b"simulated: this snapshot is made up, and restores nothing";
+
+/// Builds a simulated machine's snapshot. Its revision is the time in Unix milliseconds, so that it
+/// grows across machines.
+pub(super) fn snapshot(job: &Job, kubernetes_version: &str) -> io::Result<(Preamble, File)> {
+    let info = SnapshotInfo {
+        node_name: job.node_name.clone(),
+        address: String::new(),
+        kubernetes_version: kubernetes_version.to_owned(),
+        etcd_version: VERSION.to_owned(),
+        revision: clock::unix_ms(),
+        identity: DataIdentity::default(),
+    };
+    let (database, (mut file, _)) = (database(info.revision), unnamed_file(&job.state_dir)?);
+    file.write_all(&database)?;
+    file.rewind()?;
+    let info = json!(info).to_string().into_bytes();
+    Ok((Preamble { info, database_bytes: database.len() as u64, ..Preamble::default() }, file))
+}
 
 /// Builds a minimal etcd snapshot at `revision`: a 4-page bbolt database, followed by its SHA-256.
 pub(crate) fn database(revision: u64) -> Vec<u8> {

@@ -1,5 +1,6 @@
 //! Tests of taking snapshots from a real etcd, and of unpacking them.
 
+use std::io::Write as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 

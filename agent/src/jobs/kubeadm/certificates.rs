@@ -3,8 +3,8 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_model::ca_rotation::{REVISIONS_PATH, Revisions};
 use muster_model::certificates::{BACKDATED_MS, CertificateKind, CertificateValidity};
+use muster_trust::kubeconfig::Kubeconfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
-use serde_json::Value;
 use x509_parser::public_key::PublicKey;
 use zeroize::Zeroizing;
 
@@ -109,9 +109,9 @@ impl Leaf {
         if self.key_path().is_some() {
             return CertificateInfo::from_pem(&content);
         }
-        let config = kubeconfig(&content)?;
-        let mut users = config["users"].as_array()?.iter();
-        CertificateInfo::from_pem(&users.find_map(|user| decoded(&user["user"]["client-certificate-data"]))?)
+        let kubeconfig = Kubeconfig::parse(&content).ok()?;
+        let pem = kubeconfig.users().find_map(|user| STANDARD.decode(user.client_certificate_data.as_ref()?).ok());
+        CertificateInfo::from_pem(&pem?)
     }
 }
 
@@ -166,14 +166,6 @@ pub(crate) fn expiries(host: &dyn Host) -> Vec<CertificateValidity> {
     leaves.chain(CAS.iter().filter_map(of_ca)).collect()
 }
 
-fn kubeconfig(yaml: &[u8]) -> Option<Value> {
-    serde_saphyr::from_str(std::str::from_utf8(yaml).ok()?).ok()
-}
-
-fn decoded(value: &Value) -> Option<Vec<u8>> {
-    STANDARD.decode(value.as_str()?).ok()
-}
-
 /// Restores the CA certificates that kubeadm dropped when it renewed a kubeconfig. `before` and
 /// `renewed` are the old and new file contents. Returns the repaired kubeconfig, or `None` if no CA
 /// was dropped.
@@ -181,12 +173,13 @@ fn decoded(value: &Value) -> Option<Vec<u8>> {
 /// kubeadm embeds only the first certificate of `ca.crt`, which would break a CA rotation in
 /// progress.
 pub(crate) fn with_restored_cas(before: &[u8], renewed: &[u8]) -> Option<Zeroizing<String>> {
-    const FIELD: &str = "certificate-authority-data";
     let certificates = |pem: &[u8]| CertificateDer::pem_slice_iter(pem).flatten().collect::<Vec<_>>();
-    let (old, new) = (kubeconfig(before)?, kubeconfig(renewed)?);
-    let (written, wanted) = old["clusters"].as_array()?.iter().find_map(|old| {
-        let new = &new["clusters"].as_array()?.iter().find(|new| new["name"] == old["name"])?["cluster"][FIELD];
-        let (mut all, first) = (decoded(&old["cluster"][FIELD])?, decoded(new)?);
+    let (old, new) = (Kubeconfig::parse(before).ok()?, Kubeconfig::parse(renewed).ok()?);
+    let (written, wanted) = old.clusters().find_map(|(name, old)| {
+        let (_, new) = new.clusters().find(|(other, _)| *other == name)?;
+        let written = new.certificate_authority_data.as_deref()?;
+        let mut all = STANDARD.decode(old.certificate_authority_data.as_ref()?).ok()?;
+        let first = STANDARD.decode(written).ok()?;
         let trusted = certificates(&all);
         if trusted.len() < 2 || all == first {
             return None;
@@ -194,7 +187,7 @@ pub(crate) fn with_restored_cas(before: &[u8], renewed: &[u8]) -> Option<Zeroizi
         if certificates(&first).iter().any(|certificate| !trusted.contains(certificate)) {
             all = [first, all].join(&b'\n');
         }
-        Some((new.as_str()?, STANDARD.encode(all)))
+        Some((written, STANDARD.encode(all)))
     })?;
     Some(Zeroizing::new(std::str::from_utf8(renewed).ok()?.replace(written, &wanted)))
 }

@@ -10,11 +10,11 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use muster_model::Cause;
+use muster_trust::kubeconfig::Kubeconfig;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use serde::Deserialize;
 use zeroize::Zeroizing;
 
 use super::Kubeadm;
@@ -291,29 +291,11 @@ impl Kubeadm {
     }
 }
 
-#[derive(Deserialize)]
-struct Kubeconfig {
-    users: Vec<User>,
-}
-
-#[derive(Deserialize)]
-struct User {
-    user: Login,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-struct Login {
-    client_certificate_data: String,
-    client_key_data: String,
-}
-
 /// Extracts the embedded client certificate and key from a kubeconfig, as one PEM file.
 fn pem_from_kubeconfig(yaml: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-    let config: Kubeconfig = serde_saphyr::from_str(std::str::from_utf8(yaml).ok()?).ok()?;
-    let Login { client_certificate_data, client_key_data } = config.users.into_iter().next()?.user;
-    let key = Zeroizing::new(client_key_data);
-    let mut pem = Zeroizing::new(STANDARD.decode(client_certificate_data).ok()?);
-    pem.extend_from_slice(&Zeroizing::new(STANDARD.decode(key.as_bytes()).ok()?));
+    let kubeconfig = Kubeconfig::parse(yaml).ok()?;
+    let user = kubeconfig.users().next()?;
+    let mut pem = Zeroizing::new(STANDARD.decode(user.client_certificate_data.as_ref()?).ok()?);
+    pem.extend_from_slice(&Zeroizing::new(STANDARD.decode(user.client_key_data.as_ref()?).ok()?));
     has_certificate_and_key(&pem).then_some(pem)
 }

@@ -130,6 +130,5 @@ impl Kubeadm {
 /// Returns the `HOST:PORT` at which an etcd member serves clients: the host of `url`, with etcd's
 /// default client port.
 fn client_endpoint(url: &str) -> Option<String> {
-    let (host, _) = url.trim_start_matches("https://").rsplit_once(':')?;
-    Some(format!("{host}:{CLIENT_PORT}"))
+    Some(muster_model::address::Address::of_url(url)?.with_port(CLIENT_PORT).to_string())
 }

@@ -16,12 +16,12 @@ use crate::host::manifests::kubeadm_manifests;
 use crate::host::static_pods::API;
 use crate::host::{EntryKind, relocate};
 use crate::instruction::PayloadFile;
+use crate::jobs::ca_rotation::files::DesiredPki;
 use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::{self, BASELINE, Scope, manifest};
 use crate::jobs::kubeadm::call::{self, CallOutcome};
 use crate::jobs::kubeadm::change_detection::KUBELET_CONFIG;
 use crate::jobs::kubeadm::kubelet_certificate;
-use crate::jobs::update::pki::files::DesiredPki;
 use crate::jobs::{failed, write_failure};
 use crate::report::JobResult;
 

@@ -16,13 +16,13 @@ use crate::host::ImageState;
 use crate::host::commands::first_line;
 use crate::host::content::read_text;
 use crate::host::static_pods::{API, ETCD, PODS, Pod};
+use crate::jobs::ca_rotation::files::DesiredPki;
 use crate::jobs::configuration::manifest::{self, is_within};
 use crate::jobs::configuration::{managed_files, render};
 use crate::jobs::etcd_backup::Downloaded;
 use crate::jobs::kubeadm::certificates::PKI;
 use crate::jobs::kubeadm::existing_node::{CA_FILE, have_common_pin, pins, pins_of_pem};
 use crate::jobs::kubeadm::membership::ETCD_DIR;
-use crate::jobs::update::pki::files::DesiredPki;
 use crate::jobs::{failed, write_failure};
 use crate::report::{Failure, JobResult};
 

@@ -62,7 +62,7 @@ impl Upgrade<'_> {
     }
 
     /// Downloads and verifies the archives that are not imported yet.
-    pub(super) async fn stage_archives(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn stage_archives(&self) -> Result<(), JobResult> {
         let socket = self.kubeadm.image_pulls().await.socket;
         for archive in self.files().filter(|file| is_archive(file)) {
             if !self.is_imported(&socket, archive).await {
@@ -224,7 +224,7 @@ impl Upgrade<'_> {
 
     /// Unpins the images of earlier archives, so that the kubelet can delete them. Keeps `needed`, the
     /// sandbox image and those of the target's archives. Only reports a failure, because the node works.
-    pub(super) async fn unpin_unused_images(&self, needed: Vec<String>) {
+    pub(in crate::jobs) async fn unpin_unused_images(&self, needed: Vec<String>) {
         if let Err(JobResult::Failed(failure)) = self.unpin_all_but(needed).await {
             self.warn_of_import(&format!("the images of earlier versions remain pinned: {}", failure.message));
         }

@@ -30,11 +30,11 @@ pub(super) const KUBEADM: Program = Program {
     staged: "/var/lib/muster-upgrade/usr/bin/kubeadm",
     version: &["version", "-o", "short"],
 };
-pub(super) const KUBELET: Program =
+pub(in crate::jobs) const KUBELET: Program =
     Program { name: "kubelet", staged: "/var/lib/muster-upgrade/usr/bin/kubelet", version: &["--version"] };
 pub(super) const KUBECTL: Program =
     Program { name: "kubectl", staged: "/var/lib/muster-upgrade/usr/bin/kubectl", version: &["version", "--client"] };
-pub(super) const ALL: [Program; 3] = [KUBEADM, KUBELET, KUBECTL];
+pub(in crate::jobs) const ALL: [Program; 3] = [KUBEADM, KUBELET, KUBECTL];
 
 /// The path of a download whose digest has not been verified yet.
 pub(super) const PARTIAL: &str = "/var/lib/muster-upgrade/download";
@@ -81,7 +81,7 @@ impl Upgrade<'_> {
 
     /// Checks that the target has files for this machine if it needs them, and that the machine can
     /// unpack them.
-    pub(super) fn check_sources(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) fn check_sources(&self) -> Result<(), JobResult> {
         let (version, architecture) = (&self.target.version, std::env::consts::ARCH);
         if self.uses_bundle() && self.file_of(KUBELET).is_err() {
             let message = format!("there is no bundle {version} for {architecture}: run `muster bundle upload`");
@@ -99,13 +99,13 @@ impl Upgrade<'_> {
     }
 
     /// Returns the directory for binaries that the machine does not have yet.
-    pub(super) fn bin_dir(&self) -> &'static str {
+    pub(in crate::jobs) fn bin_dir(&self) -> &'static str {
         let volume = self.host.volume(BIN_DIR);
         if volume.read_only || volume.no_exec { FALLBACK_BIN_DIR } else { BIN_DIR }
     }
 
     /// Returns the path at which `program` is or will be installed.
-    pub(super) fn installed_path(&self, program: Program) -> String {
+    pub(in crate::jobs) fn installed_path(&self, program: Program) -> String {
         self.host.program_path(program.name).unwrap_or_else(|| format!("{}/{}", self.bin_dir(), program.name))
     }
 
@@ -166,7 +166,7 @@ impl Upgrade<'_> {
 
     /// Downloads the target version of the [outdated](Self::outdated) `programs` to the staging
     /// directory, and returns those programs.
-    pub(super) async fn stage_binaries(&self, programs: &[Program]) -> Result<Vec<Program>, JobResult> {
+    pub(in crate::jobs) async fn stage_binaries(&self, programs: &[Program]) -> Result<Vec<Program>, JobResult> {
         let (wanted, mut to_download) = (self.outdated(programs).await, Vec::new());
         for program in wanted.iter().copied() {
             if self.uses_files() {
@@ -298,7 +298,7 @@ impl Upgrade<'_> {
     }
 
     /// Installs binaries staged by [`Self::stage_binaries`].
-    pub(super) async fn install(&self, programs: &[Program]) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn install(&self, programs: &[Program]) -> Result<(), JobResult> {
         if !programs.is_empty() {
             self.deadline().check_before("installing the binaries")?;
         }

@@ -36,32 +36,32 @@ impl Change {
     }
 
     /// Creates a change that does nothing, for a job that renders no files.
-    pub(super) fn keeping_baseline(host: &dyn Host, scope: Scope) -> Self {
+    pub(in crate::jobs) fn keeping_baseline(host: &dyn Host, scope: Scope) -> Self {
         let stored = Baseline::load(host);
         Self::new(scope, if stored.is_current(host) { stored } else { stored.without_rendered() })
     }
 
     /// Adds a file to write.
-    pub(super) fn write(&mut self, path: &str, mode: u32, content: &[u8]) {
+    pub(in crate::jobs) fn write(&mut self, path: &str, mode: u32, content: &[u8]) {
         self.files.insert(path.to_owned(), Some((mode, Zeroizing::new(content.to_vec()))));
     }
 
     /// Adds a file to write, or to delete if `content` is empty, unless that would change nothing.
-    pub(super) fn ensure(&mut self, host: &dyn Host, path: &str, mode: u32, content: &[u8]) {
+    pub(in crate::jobs) fn ensure(&mut self, host: &dyn Host, path: &str, mode: u32, content: &[u8]) {
         if self.read(host, path).unwrap_or_default().as_slice() != content {
             self.files.insert(path.to_owned(), (!content.is_empty()).then(|| (mode, Zeroizing::new(content.to_vec()))));
         }
     }
 
     /// Adds a static Pod to restart.
-    pub(super) fn restart(&mut self, pod: Pod) {
+    pub(in crate::jobs) fn restart(&mut self, pod: Pod) {
         if !self.pods.contains(&pod) {
             self.pods.push(pod);
         }
     }
 
     /// Returns the names of the components that the change restarts, or `nothing`.
-    pub(super) fn describe_restarts(&self) -> String {
+    pub(in crate::jobs) fn describe_restarts(&self) -> String {
         let mut restarted: Vec<&str> = self.pods.iter().map(|pod| pod.name).collect();
         restarted.extend(self.restarts_kubelet.then_some("kubelet"));
         if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") }
@@ -88,7 +88,7 @@ impl Change {
 
     /// Writes the changed files. The record of the applied configuration is written last, because
     /// it marks the change as complete.
-    pub(super) fn write_files(&self, host: &dyn Host) -> Result<(), JobResult> {
+    pub(in crate::jobs) fn write_files(&self, host: &dyn Host) -> Result<(), JobResult> {
         let mut files: Vec<_> = self.files.iter().collect();
         files.sort_by_key(|(path, _)| *path == APPLIED_PATH);
         files.into_iter().try_for_each(|(path, file)| {

@@ -21,7 +21,7 @@ use crate::report::JobResult;
 
 /// The staging directory for one target version's binaries, packages and checkpoints. It is deleted
 /// once the kubelet is installed or upgraded.
-pub(super) const STAGE: &str = "/var/lib/muster-upgrade";
+pub(in crate::jobs) const STAGE: &str = "/var/lib/muster-upgrade";
 /// The backup of the files that `kubeadm upgrade` overwrites. It exists only while that command
 /// runs.
 pub(super) const KUBELET_FILES: &str = "/etc/kubernetes/pki/muster-before-upgrade.json";
@@ -154,7 +154,7 @@ impl Upgrade<'_> {
     }
 
     /// Prepares the staging directory, emptying it if it belongs to another version.
-    pub(super) fn open_stage(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) fn open_stage(&self) -> Result<(), JobResult> {
         let version = std::slice::from_ref(&self.target.version);
         if self.read_checkpoint("version").as_deref() == Some(version) {
             return Ok(());
@@ -164,7 +164,7 @@ impl Upgrade<'_> {
     }
 
     /// Reads the checkpoint `name`, if it exists.
-    pub(super) fn read_checkpoint(&self, name: &str) -> Option<Vec<String>> {
+    pub(in crate::jobs) fn read_checkpoint(&self, name: &str) -> Option<Vec<String>> {
         serde_json::from_slice(&self.host.read(&format!("{STAGE}/{name}.json")).ok()?).ok()
     }
 
@@ -182,13 +182,13 @@ impl Upgrade<'_> {
         self.host.remove(&format!("{STAGE}/{name}.json")).map_err(write_failure(STAGE))
     }
 
-    pub(super) fn checkpoint_tmp_dirs(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) fn checkpoint_tmp_dirs(&self) -> Result<(), JobResult> {
         self.write_checkpoint(DIRECTORIES, &kubeadm_tmp_dirs(self.host))
     }
 
     /// Deletes the temporary directories that kubeadm created during this job. Keeps kubeadm's
     /// backups if the job failed.
-    pub(super) fn clean_up(&self, has_succeeded: bool) {
+    pub(in crate::jobs) fn clean_up(&self, has_succeeded: bool) {
         let is_backup = |path: &str| path.contains("/kubeadm-backup-") || path.contains("/kubeadm-kubelet-");
         let mut left = kubeadm_tmp_dirs(self.host);
         let before = self.read_checkpoint(DIRECTORIES).unwrap_or_else(|| left.clone());

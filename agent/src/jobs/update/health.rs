@@ -31,19 +31,19 @@ const POLLS_UNTIL_EXITED: u32 = 2;
 
 /// A snapshot of the node during a restart of static Pods, taken after their old processes exited
 /// and before the kubelet started again.
-pub(super) struct Restarted {
+pub(in crate::jobs) struct Restarted {
     /// The paths of the static Pods' container logs that existed before the kubelet started again.
     /// A log that is not in this set belongs to a restarted container.
-    pub(super) logs: BTreeSet<String>,
+    pub(in crate::jobs) logs: BTreeSet<String>,
     /// The fingerprint of etcd's data, if etcd was not running.
     pub(super) etcd_data: Option<u64>,
     /// The Leases that the terminated processes held.
-    pub(super) leases: Vec<HeldLease>,
+    pub(in crate::jobs) leases: Vec<HeldLease>,
 }
 
 /// The static Pods that must become healthy.
 #[derive(Clone, Copy)]
-pub(super) enum Awaited<'a> {
+pub(in crate::jobs) enum Awaited<'a> {
     /// All of them.
     All,
     /// These must stay up, except those whose dependency is down, possibly because of other nodes.
@@ -148,7 +148,7 @@ impl Upgrade<'_> {
     }
 
     /// Waits for the `awaited` static Pods. `known_logs` are the container logs from before their restart.
-    pub(super) async fn poll_static_pods(
+    pub(in crate::jobs) async fn poll_static_pods(
         &self,
         mut known_logs: BTreeSet<String>,
         awaited: Awaited<'_>,

@@ -73,7 +73,7 @@ impl Upgrade<'_> {
 
     /// Ensures that the container runtime has `images`. An image fetched by an earlier job may be
     /// gone, because the kubelet deletes unused images under disk pressure.
-    pub(super) async fn ensure_images(&self, images: &[String]) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn ensure_images(&self, images: &[String]) -> Result<(), JobResult> {
         let pulls = self.kubeadm.image_pulls().await;
         pulls.begin(|image| images.iter().any(|needed| needed == image), self.reporter).await;
         let fetched = self.fetch_missing(&pulls.socket, images).await;

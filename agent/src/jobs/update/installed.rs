@@ -84,7 +84,7 @@ pub(super) fn generated_body(text: &str) -> Option<&str> {
 
 impl Upgrade<'_> {
     /// Writes the generated file `path`, unless the agent did not write it or it was edited.
-    pub(super) fn write_generated(&self, path: &str, body: &str) -> Result<(), JobResult> {
+    pub(in crate::jobs) fn write_generated(&self, path: &str, body: &str) -> Result<(), JobResult> {
         match generated_body(&read_text(self.host, path)) {
             Some(current) if current == body => {}
             None if self.host.exists(path) => {

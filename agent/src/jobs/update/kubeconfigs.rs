@@ -89,7 +89,7 @@ impl Upgrade<'_> {
 
     /// Waits until the kubelet renews its Lease. A Node stays Ready for most of a minute after its
     /// kubelet has stopped or lost the API. Fails with the message `problem`.
-    pub(super) async fn await_heartbeat(&self, problem: &str) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn await_heartbeat(&self, problem: &str) -> Result<(), JobResult> {
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{}", self.job.node_name);
         let (request, started_at, mut first) = (Request::get(path), Instant::now(), None);
         loop {

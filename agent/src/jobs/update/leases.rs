@@ -26,7 +26,7 @@ const IDLE_TIME: Duration = Duration::from_secs(3);
 const FINISH_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A Lease that a process on this machine held before a restart.
-pub(super) struct HeldLease {
+pub(in crate::jobs) struct HeldLease {
     pod: Pod,
     pid: Option<i32>,
     holder: String,
@@ -63,7 +63,7 @@ impl Upgrade<'_> {
 
     /// Awaits the future `wait` while concurrently releasing the leader election Leases in
     /// `leases`.
-    pub(super) async fn releasing(
+    pub(in crate::jobs) async fn releasing(
         &self,
         leases: Vec<HeldLease>,
         mut wait: impl Future<Output = Result<(), JobResult>> + Unpin,

@@ -292,7 +292,7 @@ impl Upgrade<'_> {
 
     /// Installs crictl, which Muster's advice uses, and on which newer kubeadm packages do not depend.
     /// A failure is only reported, because the node works without it.
-    pub(super) async fn install_crictl(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn install_crictl(&self) -> Result<(), JobResult> {
         if self.uses_files() || self.host.has_program("crictl") {
             return Ok(());
         }
@@ -314,7 +314,7 @@ impl Upgrade<'_> {
 
     /// Configures the packages of a dpkg run that a job may have left interrupted. apt refuses to work
     /// until then.
-    pub(super) async fn finish_interrupted_dpkg(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn finish_interrupted_dpkg(&self) -> Result<(), JobResult> {
         let uses_apt = self.target.software == Some(SoftwareSource::Packages) && self.host.exists(DEBIAN_VERSION);
         let has_begun = self.is_install() || self.read_checkpoint(CHANGING).is_some();
         if !(uses_apt && has_begun) && self.read_checkpoint(HELD).is_none() {
@@ -324,7 +324,7 @@ impl Upgrade<'_> {
     }
 
     /// Configures the packages that dpkg has only unpacked.
-    pub(super) async fn configure_pending_packages(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn configure_pending_packages(&self) -> Result<(), JobResult> {
         let configure = [&NONINTERACTIVE_ENV[..], &["dpkg", "--force-confold", "--configure", "--pending"]].concat();
         let started_at = Instant::now();
         // dpkg may also still be running.

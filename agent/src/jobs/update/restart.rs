@@ -138,7 +138,7 @@ impl Upgrade<'_> {
 
     /// Restarts static Pods: stops the kubelet, runs the future `change`, terminates the processes
     /// of `pods` and starts the kubelet. If `change` fails, no Pod is terminated.
-    pub(super) async fn restart(
+    pub(in crate::jobs) async fn restart(
         &self,
         pods: &[Pod],
         change: impl Future<Output = Result<(), JobResult>>,
@@ -215,7 +215,7 @@ impl Upgrade<'_> {
 
     /// Fails if the port of one of `pods` is in use but the agent cannot see the Pod's process, and
     /// so could not terminate it.
-    pub(super) fn check_processes_visible(&self, pods: &[Pod]) -> Result<(), JobResult> {
+    pub(in crate::jobs) fn check_processes_visible(&self, pods: &[Pod]) -> Result<(), JobResult> {
         let is_hidden = |pod: &Pod| {
             self.host.exists(&pod.manifest()) && self.host.port_in_use(pod.port) && pod.process(self.host).is_none()
         };
@@ -227,7 +227,7 @@ impl Upgrade<'_> {
 
     /// Waits until all other etcd members respond, so that the local member can be restarted
     /// safely.
-    pub(super) async fn await_other_members(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn await_other_members(&self) -> Result<(), JobResult> {
         self.check_processes_visible(&PODS)?;
         let started_at = Instant::now();
         // If the local member is not running, a restart cannot affect quorum.

@@ -22,12 +22,12 @@ use crate::report::JobResult;
 use config::CONFIG;
 
 /// The directory in which network plugins expect the CNI plugins.
-pub(super) const CNI_DIR: &str = "/opt/cni/bin";
+pub(in crate::jobs) const CNI_DIR: &str = "/opt/cni/bin";
 /// The name of the checkpoint that lists the files in [`PREVIOUS`]. It exists while the runtime is
 /// being changed.
 pub(super) const CHANGING: &str = "runtime";
 
-pub(super) const SOCKET: &str = "/run/containerd/containerd.sock";
+pub(in crate::jobs) const SOCKET: &str = "/run/containerd/containerd.sock";
 /// The directory with the state of each running container.
 const TASKS: &str = "/run/containerd/io.containerd.runtime.v2.task/k8s.io";
 /// The directory with the runtime's previous binaries and configuration, for rollback.
@@ -100,7 +100,7 @@ static COMPONENTS: [Component; 4] = [
 
 /// The container runtime of a machine.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Runtime {
+pub(in crate::jobs) enum Runtime {
     /// containerd, which the agent has installed or will install from this source.
     Managed(SoftwareSource),
     /// containerd, which the agent did not install. The agent may only configure it.
@@ -111,7 +111,7 @@ pub(super) enum Runtime {
 
 /// The verified files and settings that a job will install.
 #[derive(Default)]
-pub(super) struct RuntimeChange {
+pub(in crate::jobs) struct RuntimeChange {
     /// The source of containerd, if the agent manages it.
     source: Option<SoftwareSource>,
     /// The staged path and the destination of each binary that differs from the installed one.
@@ -136,7 +136,7 @@ fn previous(path: &str) -> String {
 
 impl Upgrade<'_> {
     /// Determines which runtime the machine has, and whether the agent may replace it.
-    pub(super) async fn runtime(&self) -> Runtime {
+    pub(in crate::jobs) async fn runtime(&self) -> Runtime {
         let named = self.kubeadm.requirements().unwrap_or_default().cri_socket;
         let has_another = ["crio", "cri-dockerd"].iter().any(|program| self.host.has_program(program));
         let source = Installed::load(self.host).runtime;
@@ -155,7 +155,7 @@ impl Upgrade<'_> {
 
     /// Downloads, unpacks and checks what the runtime lacks for the target version. Changes nothing
     /// outside the staging directory. `repository` holds the sandbox image; empty selects the default.
-    pub(super) async fn stage_runtime(&self, repository: &str) -> Result<RuntimeChange, JobResult> {
+    pub(in crate::jobs) async fn stage_runtime(&self, repository: &str) -> Result<RuntimeChange, JobResult> {
         let (runtime, mut change) = (self.runtime().await, RuntimeChange::default());
         if let Runtime::Managed(source) = runtime {
             change.source = Some(source);
@@ -184,7 +184,7 @@ impl Upgrade<'_> {
     }
 
     /// Stages the target's files that replace those of an earlier bundle. Returns `None` if there are none.
-    pub(super) async fn stage_replaced_runtime(&self) -> Result<Option<RuntimeChange>, JobResult> {
+    pub(in crate::jobs) async fn stage_replaced_runtime(&self) -> Result<Option<RuntimeChange>, JobResult> {
         let installed = Installed::load(self.host).binaries;
         let is_replaced =
             |file: &&NamedFile| installed.get(&file.name).is_some_and(|it| it.bundled && it.source != file.sha256);
@@ -275,7 +275,7 @@ impl Upgrade<'_> {
     }
 
     /// Fails if a restart of containerd would kill the node's containers.
-    pub(super) async fn check_kill_mode(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn check_kill_mode(&self) -> Result<(), JobResult> {
         let mode = first_line(self.host, "systemctl", &["show", "containerd", "--property=KillMode", "--value"]).await;
         if ["process", "none"].contains(&mode.as_str()) {
             return Ok(());
@@ -286,7 +286,7 @@ impl Upgrade<'_> {
 
     /// Installs `change`, and restarts containerd if its binary or configuration has changed. Rolls
     /// back if it does not serve the CRI afterwards.
-    pub(super) async fn install_runtime(&self, change: &RuntimeChange) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn install_runtime(&self, change: &RuntimeChange) -> Result<(), JobResult> {
         if !self.is_install()
             && let Some(image) = &change.sandbox_image
         {
@@ -357,13 +357,13 @@ impl Upgrade<'_> {
 
     /// Runs `systemctl VERB UNIT`, after clearing the unit's start counter. By default systemd refuses a sixth
     /// start within 10 s and leaves the unit stopped, which a few attempts with their rollbacks can reach.
-    pub(super) async fn restart_unit(&self, verb: &str, unit: &str) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn restart_unit(&self, verb: &str, unit: &str) -> Result<(), JobResult> {
         // This fails for a unit that is not loaded, and so has no counter.
         drop(self.run("systemctl", &["reset-failed", unit]).await);
         self.run("systemctl", &[verb, unit]).await.map(drop)
     }
 
-    pub(super) async fn restart_containerd(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn restart_containerd(&self) -> Result<(), JobResult> {
         self.reporter.line("[restart] containerd".to_owned());
         self.run("systemctl", &["daemon-reload"]).await?;
         self.repair_device_cgroups().await;
@@ -397,7 +397,7 @@ impl Upgrade<'_> {
     }
 
     /// Waits until the runtime serves the CRI.
-    pub(super) async fn await_runtime(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn await_runtime(&self) -> Result<(), JobResult> {
         let started_at = Instant::now();
         loop {
             let socket = self.kubeadm.image_pulls().await.socket;
@@ -431,7 +431,7 @@ impl Upgrade<'_> {
 
     /// Rolls back an interrupted change of the runtime, if it has left the runtime down. Needs no API
     /// server, which may be down for the same reason.
-    pub(super) async fn recover_runtime(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn recover_runtime(&self) -> Result<(), JobResult> {
         if self.read_checkpoint(CHANGING).is_none() {
             return Ok(());
         }

@@ -94,7 +94,7 @@ impl Upgrade<'_> {
 
     /// Applies `change` and waits until the restarted components are healthy. If they do not become
     /// healthy, rolls the change back.
-    pub(super) async fn apply(&self, mut change: Change) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn apply(&self, mut change: Change) -> Result<(), JobResult> {
         let (host, replaces_files) = (self.host, !change.files.is_empty());
         change.add_records().map_err(write_failure(BASELINE))?;
         if !replaces_files {
@@ -139,7 +139,7 @@ impl Upgrade<'_> {
 
     /// Applies `change` and restarts its components. It is never rolled back, because the previous files
     /// do not work.
-    pub(super) async fn apply_without_rollback(&self, change: &Change) -> Result<Restarted, JobResult> {
+    pub(in crate::jobs) async fn apply_without_rollback(&self, change: &Change) -> Result<Restarted, JobResult> {
         self.keep_previous(&Vec::from_iter(change.files.keys().cloned()))?;
         Box::pin(self.restart(&change.pods, async { change.write_files(self.host) })).await
     }

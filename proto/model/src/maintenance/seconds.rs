@@ -1,12 +1,12 @@
 //! Durations in the cluster file, such as `90s` or `1h30m`.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use serde_json::Value;
 
-/// The units and their lengths in seconds, longest first.
-const UNITS: [(char, u32); 3] = [('h', 3600), ('m', 60), ('s', 1)];
+use crate::duration;
 
 /// A duration in whole seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,27 +20,14 @@ impl Seconds {
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let (mut rest, mut total) = (text, 0_u32);
-        for (unit, length) in UNITS {
-            if let Some((count, after)) = rest.split_once(unit) {
-                total = total.checked_add(count.parse::<u32>().ok()?.checked_mul(length)?)?;
-                rest = after;
-            }
-        }
-        (text == "0" || (rest.is_empty() && !text.is_empty())).then_some(Self(total))
+        let whole = duration::go_duration(text).filter(|duration| duration.subsec_nanos() == 0)?;
+        u32::try_from(whole.as_secs()).ok().map(Self)
     }
 }
 
 impl fmt::Display for Seconds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut rest = self.0;
-        for (unit, length) in UNITS {
-            if rest >= length || (length == 1 && self.0 == 0) {
-                write!(f, "{}{unit}", rest / length)?;
-                rest %= length;
-            }
-        }
-        Ok(())
+        f.write_str(&duration::format(Duration::from_secs(self.0.into())))
     }
 }
 
@@ -63,11 +50,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_must_have_a_unit_and_are_formatted_is_window_open_minutes_and_seconds() {
-        for (text, formatted) in [("0", "0s"), ("90s", "1m30s"), ("10m", "10m"), ("1h0m5s", "1h5s")] {
+    fn durations_must_have_a_unit_and_are_formatted_in_hours_minutes_and_seconds() {
+        for (text, formatted) in [("0", "0s"), ("90s", "1m30s"), ("10m", "10m"), ("1h0m5s", "1h5s"), ("1.5h", "1h30m")]
+        {
             assert_eq!(Seconds::parse(text).unwrap().to_string(), formatted);
         }
-        for bad in ["", "10", "m", "-1s", "1.5h", "5ms", "1s1m", "1d", "9999999h", "é"] {
+        for bad in ["", "10", "m", "-1s", "1.5s", "5ms", "1d", "9999999h", "é"] {
             assert_eq!(Seconds::parse(bad), None, "{bad}");
         }
     }

@@ -1,6 +1,7 @@
 //! Parsing of user-supplied server addresses.
 
 use http::Uri;
+use muster_model::address::Address;
 
 use crate::exit::{Exit, Failure};
 
@@ -25,23 +26,8 @@ pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
 /// # Errors
 /// Returns the problem if `text` has neither form, or its scheme is not `https`.
 pub fn parse_with_default_port(text: &str, port: u16) -> Result<Uri, String> {
-    let text = text.trim();
-    let rest = match text.split_once("://") {
-        Some(("https", rest)) => rest.trim_end_matches('/'),
-        Some((scheme, _)) => return Err(format!("{scheme} is not https")),
-        None => text,
-    };
-    if rest.is_empty() || rest.contains(['/', '?', '#', '@']) {
-        return Err("expected only a host and an optional port".to_owned());
-    }
-    // Colons inside brackets belong to an IPv6 address, not to the port.
-    let has_port = rest.rfind(':').is_some_and(|colon| !rest[colon..].contains(']'));
-    let authority = if has_port { rest.to_owned() } else { format!("{rest}:{port}") };
-    let uri: Uri = format!("https://{authority}/").parse().map_err(|_| "not a valid URL".to_owned())?;
-    if uri.host().is_none_or(str::is_empty) || uri.port_u16().is_none() {
-        return Err("invalid host or port".to_owned());
-    }
-    Ok(uri)
+    let address = Address::parse(text.trim(), port).map_err(|error| error.to_string())?;
+    format!("https://{address}/").parse().map_err(|_| "not a valid URL".to_owned())
 }
 
 /// Returns the host (without IPv6 brackets) and the port.

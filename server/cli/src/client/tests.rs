@@ -230,7 +230,7 @@ fn invalid_context_is_rejected_before_connecting() {
     let open = || Session::open(&Globals { config: Some(path.clone()), ..Globals::default() }, &Environment::default());
     let good = std::fs::read_to_string(&path).unwrap();
     for (from, to, expected) in
-        [("sha256:", "sha1:", "ca_hash"), ("alice.crt", "bob.crt", "bob.crt"), ("https://a", "http://a", "not https")]
+        [("sha256:", "sha1:", "ca_hash"), ("alice.crt", "bob.crt", "bob.crt"), ("https://a", "http://a", "only https")]
     {
         std::fs::write(&path, good.replace(from, to)).unwrap();
         let failure = open().err().unwrap();

@@ -6,7 +6,7 @@ use muster_kubeadm::kubeadm_file::{self, ConvertedConfig};
 use muster_model::{ClusterSpec, Kubernetes, names::check_label};
 use muster_proto::admin::v1::{ImportClusterRequest, PkiFile, SetClusterCredentialsRequest};
 use muster_secrets::pki;
-use muster_secrets::pki::kubeconfig::{BYTES_MAX, Kubeconfig};
+use muster_secrets::pki::kubeconfig::{BYTES_MAX, ClusterLogin};
 use zeroize::Zeroizing;
 
 use super::create::check_settings;
@@ -175,11 +175,11 @@ fn spec(args: ImportArgs) -> ClusterSpec {
 
 /// Reads and validates a kubeconfig. Only its current context is kept, so that unrelated
 /// credentials never leave this machine.
-fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<Kubeconfig, Failure> {
+fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<ClusterLogin, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, format!("{}: {}", path.display(), plain(&message)));
     let content = Zeroizing::new(read_file(path, BYTES_MAX as u64, console)?);
     let text = Zeroizing::new(muster_common::text::read(&content));
-    let kubeconfig = Kubeconfig::parse(&text).map_err(|error| invalid(error.to_string()))?;
+    let kubeconfig = ClusterLogin::parse(&text).map_err(|error| invalid(error.to_string()))?;
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or(0);
     kubeconfig.check_dates(now_ms).map_err(|error| invalid(error.to_string()))?;
     Ok(kubeconfig)

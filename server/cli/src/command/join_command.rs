@@ -47,7 +47,7 @@ pub(crate) async fn run(
                 None => format!(
                     "You can run it now: the machine waits up to a day for the cluster. The command is valid for \
                      {} after the first control plane is up",
-                    humantime::format_duration(Duration::from_secs(join.ttl_seconds))
+                    muster_model::duration::format(Duration::from_secs(join.ttl_seconds))
                 ),
             };
             console.info(&format!("This command contains a secret. {works}; its token is {}.", plain(&join.token_id)));

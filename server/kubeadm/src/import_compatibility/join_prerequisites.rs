@@ -4,6 +4,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_model::{KubeadmFields, claim::word};
+use muster_trust::kubeconfig::Kubeconfig;
 use serde_json::Value;
 
 use super::{Lookup, Survey, control_planes::flags_of};
@@ -125,8 +126,8 @@ impl Survey {
     /// Returns a warning if `cluster-info` contains none of the CAs in the PEM bundle `ca`.
     #[must_use]
     pub fn published_ca_mismatch(&self, ca: &str) -> Option<String> {
-        let info = crate::live_document::parse("kubeconfig", &self.cluster_info).ok()?;
-        let published = STANDARD.decode(info["clusters"][0]["cluster"]["certificate-authority-data"].as_str()?).ok()?;
+        let info = Kubeconfig::parse(self.cluster_info.as_bytes()).ok()?;
+        let published = STANDARD.decode(info.first_cluster()?.certificate_authority_data.as_ref()?).ok()?;
         let (published, own) = (pins_of_pem(&published).ok()?, pins_of_pem(ca.as_bytes()).ok()?);
         let note = "cluster-info has a different CA than the API server, for example after a rotation, so token discovery \
              fails: put ca.crt there with `kubectl -n kube-public edit configmap cluster-info`";

@@ -7,6 +7,8 @@
 use std::fmt;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use muster_model::address::{Address, AddressError, HTTPS_PORT};
+use muster_trust::kubeconfig::{Cluster, Kubeconfig, User};
 use rcgen::KeyPair;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use serde_json::json;
@@ -15,14 +17,8 @@ use zeroize::{Zeroize as _, Zeroizing};
 use super::{certificate, pem};
 use crate::seal::SecretText;
 
-mod document;
-
-use document::{Cluster, Document, User};
-
 /// The maximum size of a kubeconfig in bytes, enough for a few dozen contexts.
 pub const BYTES_MAX: usize = 256 * 1024;
-/// The default HTTPS port, used if the server URL has none.
-const HTTPS: u16 = 443;
 /// The base64 encoding of the first characters of `apiVersion`, used to detect a base64-encoded
 /// kubeconfig.
 const IN_BASE64: &str = "YXBpVmVyc2lv";
@@ -34,9 +30,9 @@ const INLINE_CREDENTIALS_HINT: &str =
 /// The placeholders that `kubectl config view` prints instead of keys, certificates and tokens.
 const REDACTION_MARKERS: [&str; 2] = ["DATA+OMITTED", "REDACTED"];
 
-/// A validated kubeconfig with one API server, its CA and one user's credentials.
+/// What Muster keeps of a validated kubeconfig: one API server, its CA and one user's credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Kubeconfig {
+pub struct ClusterLogin {
     /// The API server's `host:port`, with an IPv6 address in brackets.
     pub server: String,
     /// The CA certificates that verify the API server, in PEM.
@@ -99,7 +95,7 @@ fn unusable(field: &'static str, problem: impl Into<String>) -> KubeconfigError 
     KubeconfigError::Unusable { field, problem: problem.into() }
 }
 
-impl Kubeconfig {
+impl ClusterLogin {
     /// Parses the current context of a kubeconfig. Certificate expiry is not checked: see
     /// [`Self::not_after_ms`].
     ///
@@ -114,8 +110,9 @@ impl Kubeconfig {
                 "it is base64-encoded, as in a Secret: decode it with `base64 -d`".into(),
             ));
         }
-        let document = Document::read(text)?;
-        let (cluster, user) = document.current()?;
+        let document = Kubeconfig::parse(text.as_bytes()).map_err(KubeconfigError::Unreadable)?;
+        let cluster = document.current_cluster().map_err(KubeconfigError::Missing)?;
+        let user = document.current_user().map_err(KubeconfigError::Missing)?;
         let data = [&user.client_certificate_data, &user.client_key_data, &user.token];
         let data = data.map(|field| field.as_ref().map(|text| text.as_str())).into_iter();
         if data
@@ -265,22 +262,19 @@ fn reject_forbidden_user_fields(user: &User) -> Result<(), KubeconfigError> {
 fn server(cluster: &Cluster) -> Result<String, KubeconfigError> {
     let wrong = |problem: &str| unusable("server", problem);
     let text = cluster.server.as_deref().unwrap_or_default();
-    let uri: http::Uri = text.parse().map_err(|_| wrong("is not a URL like https://k8s.example.org:6443"))?;
-    if uri.scheme_str() != Some("https") {
+    if !text.starts_with("https://") {
         return Err(wrong("must begin with https://"));
     }
-    let authority = uri.authority().ok_or_else(|| wrong("names no host"))?;
-    if !matches!(uri.path(), "" | "/") || uri.query().is_some() || authority.as_str().contains('@') {
-        return Err(wrong(
+    Address::parse(text, HTTPS_PORT).map(|address| address.to_string()).map_err(|error| match error {
+        AddressError::Port => wrong("has an invalid port"),
+        AddressError::Extra => wrong(
             "must be exactly https://HOST:PORT: proxies are not supported. For a cluster behind Rancher or another \
              proxy, use admin.conf from a control plane",
-        ));
-    }
-    let port = authority.port_u16();
-    if port.is_none() && authority.as_str() != authority.host() {
-        return Err(wrong("has an invalid port"));
-    }
-    Ok(format!("{}:{}", authority.host(), port.unwrap_or(HTTPS)))
+        ),
+        AddressError::Scheme | AddressError::Brackets | AddressError::Host => {
+            wrong("is not a URL like https://k8s.example.org:6443")
+        }
+    })
 }
 
 fn ca(cluster: &Cluster) -> Result<String, KubeconfigError> {

@@ -6,6 +6,7 @@ use kube::{Client, ResourceExt as _, core::PartialObjectMeta};
 use muster_kubeadm::token_secret::object_name;
 use muster_model::{ca_rotation::SigningKey, drift::APPROVES_RENEWALS};
 use muster_state::{ca_rotation::record::RotationPass, csr::CLIENT_SIGNER, record::Cluster};
+use muster_trust::kubeconfig::Kubeconfig;
 use serde_json::{Value, json};
 
 use crate::{
@@ -67,8 +68,8 @@ pub(super) async fn revoke_credentials(
 }
 
 fn with_cas(kubeconfig: &str, bundle: &str) -> Result<String, Interruption> {
-    let parsed = muster_kubeadm::live_document::parse("kubeconfig", kubeconfig).ok();
-    let old = parsed.as_ref().map(|it| text(&it["clusters"][0]["cluster"]["certificate-authority-data"]));
+    let parsed = Kubeconfig::parse(kubeconfig.as_bytes()).ok();
+    let old = parsed.as_ref().and_then(|parsed| parsed.first_cluster()?.certificate_authority_data.as_deref());
     let invalid =
         || Interruption::Failed("ConfigMap cluster-info has no valid CA: repair it with `kubectl edit`".to_owned());
     Ok(kubeconfig.replacen(

@@ -4,7 +4,7 @@ use std::mem;
 
 use muster_kubeadm::import_compatibility::Survey;
 use muster_proto::admin::v1::{Cluster, ImportClusterRequest, PkiFile, SetClusterCredentialsRequest};
-use muster_secrets::pki::kubeconfig::Kubeconfig;
+use muster_secrets::pki::kubeconfig::ClusterLogin;
 use tonic::{Request, Response};
 use zeroize::{Zeroize as _, Zeroizing};
 
@@ -62,15 +62,15 @@ pub(crate) async fn credentials(server: &Server, request: Request<SetClusterCred
     Ok(Response::new(view(server, &cluster.id)))
 }
 
-fn kubeconfig(text: &str) -> Result<Option<Kubeconfig>, OperationError> {
+fn kubeconfig(text: &str) -> Result<Option<ClusterLogin>, OperationError> {
     if text.is_empty() {
         return Ok(None);
     }
-    Kubeconfig::parse(text).map(Some).map_err(|err| OperationError::invalid("kubeconfig", err))
+    ClusterLogin::parse(text).map(Some).map_err(|err| OperationError::invalid("kubeconfig", err))
 }
 
 /// Queries the cluster for its configuration. Fails if the credentials do not work.
-async fn survey_cluster(kubeconfig: &Kubeconfig) -> Result<Survey, OperationError> {
+async fn survey_cluster(kubeconfig: &ClusterLogin) -> Result<Survey, OperationError> {
     kubernetes::survey(kubeconfig).await.map_err(|why| {
         OperationError::FailedPrecondition(format!(
             "this server could not query the cluster's API with the kubeconfig: {why}"

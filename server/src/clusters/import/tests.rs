@@ -22,9 +22,9 @@ pub(super) fn mk_files(pki: &ClusterPki) -> PkiFiles {
     PkiFiles(pki.files.iter().map(|(name, file)| ((*name).to_owned(), file.expose().as_bytes().to_vec())).collect())
 }
 
-pub(super) fn mk_kubeconfig(pki: &ClusterPki, token: &str) -> Kubeconfig {
+pub(super) fn mk_kubeconfig(pki: &ClusterPki, token: &str) -> ClusterLogin {
     let ca = pki.files.get(file::CA_CRT).map(PkiFile::expose).unwrap().to_owned();
-    Kubeconfig { server: "192.0.2.11:6443".into(), ca, login: KubeconfigCredentials::Token(token.to_owned().into()) }
+    ClusterLogin { server: "192.0.2.11:6443".into(), ca, login: KubeconfigCredentials::Token(token.to_owned().into()) }
 }
 
 pub(super) fn mk_found(endpoint: &str) -> ClusterConfiguration {
@@ -102,7 +102,7 @@ fn spec_field_that_contradicts_the_cluster_is_rejected_and_the_error_shows_both_
 
 async fn import(
     pki: Option<&ClusterPki>,
-    kubeconfig: Kubeconfig,
+    kubeconfig: ClusterLogin,
     found: ClusterConfiguration,
 ) -> Result<(TestServer, ClusterId), String> {
     let test_server = TestServer::start(UrlSettings::default()).await;
@@ -144,7 +144,7 @@ async fn cluster_imported_with_only_a_kubeconfig_allows_only_workers_to_join() {
     let Credentials { secret, server, user, not_after_ms } = cluster.credentials.unwrap();
     assert_eq!((server.as_str(), user.as_str(), not_after_ms), ("192.0.2.11:6443", "", None));
     let text = Secret::Credentials(&id).open_text(&test_server.server.keys().unwrap().sealer, &secret).unwrap();
-    assert_eq!(Kubeconfig::parse(&text).unwrap(), mk_kubeconfig(&pki, "abc"));
+    assert_eq!(ClusterLogin::parse(&text).unwrap(), mk_kubeconfig(&pki, "abc"));
     test_server.stop().await;
 }
 
@@ -185,7 +185,7 @@ async fn replacement_kubeconfig_is_rejected_if_it_belongs_to_another_cluster() {
     assert_eq!(provided.secret.revision, 2);
     let keys = test_server.server.keys().unwrap();
     let text = Secret::Credentials(&id).open_text(&keys.sealer, &provided.secret).unwrap();
-    assert_eq!(Kubeconfig::parse(&text).unwrap().login, KubeconfigCredentials::Token("new".to_owned().into()));
+    assert_eq!(ClusterLogin::parse(&text).unwrap().login, KubeconfigCredentials::Token("new".to_owned().into()));
     test_server.stop().await;
 }
 

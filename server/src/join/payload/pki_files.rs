@@ -90,7 +90,7 @@ mod tests {
 
     use muster_kubeadm::cluster_configuration::ClusterConfiguration;
     use muster_secrets::pki::{
-        kubeconfig::{Kubeconfig, KubeconfigCredentials},
+        kubeconfig::{ClusterLogin, KubeconfigCredentials},
         read_dir,
     };
     use muster_state::{Digest, Request, record::ClusterSpec};
@@ -107,7 +107,7 @@ mod tests {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors/external-etcd");
         let files = read_dir(&directory.join("pki")).unwrap();
         let configuration = std::fs::read_to_string(directory.join("kubeadm-config.yaml")).unwrap();
-        let kubeconfig = Kubeconfig {
+        let kubeconfig = ClusterLogin {
             server: "127.0.0.1:16443".into(),
             ca: String::from_utf8(files["ca.crt"].clone()).unwrap(),
             login: KubeconfigCredentials::Token("abc".to_owned().into()),

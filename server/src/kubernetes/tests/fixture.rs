@@ -8,7 +8,7 @@ use std::{
 
 use muster_kubeadm::certificate_key::CertificateKey;
 use muster_model::condition::ClusterCondition;
-use muster_secrets::pki::{ClusterPki, KeyAlgorithm, kubeconfig::Kubeconfig};
+use muster_secrets::pki::{ClusterPki, KeyAlgorithm, kubeconfig::ClusterLogin};
 use muster_state::testing::{CLUSTER, key_of, mk_approval, mk_enrol, mk_hello, mk_spec};
 use muster_state::{
     ClusterId, NodeId, NodeTokens, State, TokenId,
@@ -91,7 +91,7 @@ impl World {
     }
 
     /// Starts a server with one cluster imported from `kubeconfig`, and runs the link.
-    pub(super) async fn imported(pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> Self {
+    pub(super) async fn imported(pki: &ClusterPki, kubeconfig: &ClusterLogin, workers_only: &str) -> Self {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let create = mk_imported(&test_server.server, CLUSTER.into(), pki, kubeconfig, workers_only);
         test_server.server.store.propose(create).await.unwrap();
@@ -280,7 +280,7 @@ pub(super) fn mk_imported(
     server: &Server,
     id: ClusterId,
     pki: &ClusterPki,
-    kubeconfig: &Kubeconfig,
+    kubeconfig: &ClusterLogin,
     workers_only: &str,
 ) -> CreateCluster {
     let create = mk_create(server, id, pki, &kubeconfig.server);

@@ -6,7 +6,7 @@ use muster_kubeadm::{
 };
 use muster_secrets::pki::{
     ClientTerms, ClusterPki, PkiFile, certificates_to_pem, file, issue_for_link, key_to_pem,
-    kubeconfig::{Kubeconfig, KubeconfigCredentials},
+    kubeconfig::{ClusterLogin, KubeconfigCredentials},
 };
 use muster_secrets::seal::SecretBytes;
 use muster_state::testing::CLUSTER;
@@ -27,8 +27,8 @@ fn text(pki: &ClusterPki, name: &str) -> String {
     pki.files.get(name).map(PkiFile::expose).unwrap().to_owned()
 }
 
-fn mk_kubeconfig(pki: &ClusterPki, port: u16, login: KubeconfigCredentials) -> Kubeconfig {
-    Kubeconfig { server: format!("127.0.0.1:{port}"), ca: text(pki, file::CA_CRT), login }
+fn mk_kubeconfig(pki: &ClusterPki, port: u16, login: KubeconfigCredentials) -> ClusterLogin {
+    ClusterLogin { server: format!("127.0.0.1:{port}"), ca: text(pki, file::CA_CRT), login }
 }
 
 /// Returns a client certificate login for a member of `group`.

@@ -3,7 +3,7 @@
 use std::{cell::Cell, io::Write as _};
 
 use muster_proto::admin::v1::{AddonFile, AddonSource, AddonSources};
-use muster_secrets::pki::kubeconfig::Kubeconfig;
+use muster_secrets::pki::kubeconfig::ClusterLogin;
 use muster_state::{
     ClusterId, Request,
     record::{AddonPhase, Cluster, LinkCondition, UserScope},
@@ -42,7 +42,7 @@ impl Fixture {
     async fn start(port: u16) -> Self {
         let lab = lab_at(port);
         let text = std::fs::read_to_string(lab.home().join("kube/super-admin.conf")).unwrap();
-        let world = World::imported(&pki_of(&lab.home().join("pki")), &Kubeconfig::parse(&text).unwrap(), "").await;
+        let world = World::imported(&pki_of(&lab.home().join("pki")), &ClusterLogin::parse(&text).unwrap(), "").await;
         world.until_condition(LinkCondition::Connected).await;
         Self { lab, world, requests: Cell::new(0) }
     }

@@ -4,7 +4,7 @@ use muster_kubeadm::{
     cluster_configuration::ClusterConfiguration,
     rbac::{self, CsrApproval},
 };
-use muster_secrets::pki::kubeconfig::{Kubeconfig, KubeconfigCredentials};
+use muster_secrets::pki::kubeconfig::{ClusterLogin, KubeconfigCredentials};
 use muster_state::testing::CLUSTER;
 use muster_state::{
     ClusterId, Request,
@@ -48,7 +48,7 @@ fn limited(lab: &Lab) -> String {
 
 /// Checks that the survey matches the real cluster and its PKI, and returns the cluster's kubeadm
 /// configuration.
-async fn check_survey(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfiguration {
+async fn check_survey(kubeconfig: &ClusterLogin, lab: &Lab) -> ClusterConfiguration {
     let found = survey(kubeconfig).await.unwrap();
     assert!(found.kubelet.as_found().is_some() && found.api_service.is_some() && !found.front_proxy_ca.is_empty());
     let files = muster_secrets::pki::read_dir(&lab.home().join("pki")).unwrap();
@@ -63,7 +63,7 @@ async fn check_survey(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfiguratio
 async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     let lab = lab_at(PORT);
     let text = std::fs::read_to_string(lab.home().join("kube/super-admin.conf")).unwrap();
-    let kubeconfig = Kubeconfig::parse(&text).unwrap();
+    let kubeconfig = ClusterLogin::parse(&text).unwrap();
     let found = check_survey(&kubeconfig, &lab).await;
     let versions = lab.kubectl(None, &["version", "-o", "json"], &Value::Null).unwrap();
     assert_eq!(found.kubernetes_version, versions["serverVersion"]["gitVersion"]);
@@ -98,7 +98,7 @@ async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     });
     let refused = lab.kubectl(Some(&account), &["create", "-f", "-"], &climbs).unwrap_err();
     assert!(refused.contains("may create only expiring bootstrap tokens"), "{refused}");
-    let other = Kubeconfig { login: KubeconfigCredentials::Token(account.into()), ..kubeconfig };
+    let other = ClusterLogin { login: KubeconfigCredentials::Token(account.into()), ..kubeconfig };
     let request = Request {
         caller: "ann".into(),
         id: "r1".into(),

@@ -121,7 +121,7 @@ impl Upgrade<'_> {
     }
 
     /// Installs `packages` from the machine's own repositories. Removes none, and upgrades only what they need.
-    pub(in super::super) async fn install_own_packages(&self, packages: &[&str]) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn install_own_packages(&self, packages: &[&str]) -> Result<(), JobResult> {
         let manager = self.host.exists(DEBIAN_VERSION).then_some(Manager::Apt).or_else(|| self.rpm_manager());
         let manager = manager
             .ok_or_else(|| failed(Cause::PreflightFailed, "this machine has none of apt, dnf, yum and zypper"))?;
@@ -142,7 +142,7 @@ impl Upgrade<'_> {
 
     /// Holds the Kubernetes packages, so that a system upgrade does not change their version. dnf and
     /// zypper have no lock that a later upgrade could override.
-    pub(in super::super) async fn hold_packages(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn hold_packages(&self) -> Result<(), JobResult> {
         if !self.uses_files() && self.manager(KUBEADM).await? == Manager::Apt {
             self.run("apt-mark", &[&["hold"], &binaries::ALL.map(|program| program.name)[..]].concat()).await?;
         }

@@ -1,6 +1,7 @@
 //! Generates containerd's configuration, and checks an unmanaged one.
 
 use muster_model::Cause;
+use muster_model::release::VersionNumbers;
 use muster_model::release::minor;
 use serde_json::Value;
 
@@ -157,11 +158,12 @@ impl Upgrade<'_> {
     }
 
     /// Returns the major and minor version of the installed containerd.
-    pub(in crate::jobs::update) async fn containerd_version(&self) -> Option<(u32, u32)> {
-        first_line(self.host, "containerd", &["--version"]).await.split_whitespace().find_map(|word| {
-            let mut numbers = word.trim_start_matches('v').split('.').map(|it| it.parse().ok());
-            numbers.next()?.zip(numbers.next()?)
-        })
+    pub(in crate::jobs) async fn containerd_version(&self) -> Option<(u32, u32)> {
+        let line = first_line(self.host, "containerd", &["--version"]).await;
+        // Debian's versions, such as 1.7.24~ds1, are not semantic.
+        let version =
+            line.split_whitespace().find_map(|word| VersionNumbers::of(word.split(['~', '-', '+']).next()?))?;
+        Some((version.major, version.minor))
     }
 
     /// Returns the format for the installed containerd. It follows the drop-ins, because containerd 2.1.9
@@ -249,7 +251,7 @@ impl Upgrade<'_> {
 
     /// Checks that containerd has or can get the sandbox image of a configuration that is kept, because
     /// a machine that uses a bundle may have no registry. Does nothing while containerd is not running.
-    pub(in super::super) async fn check_sandbox_image(&self, change: &RuntimeChange) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn check_sandbox_image(&self, change: &RuntimeChange) -> Result<(), JobResult> {
         if !self.uses_bundle() || change.config.is_some() || self.runtime().await == Runtime::Other {
             return Ok(());
         }

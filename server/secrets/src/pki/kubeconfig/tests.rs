@@ -45,8 +45,8 @@ fn mk(pki: &ClusterPki, user: Value) -> Value {
     })
 }
 
-fn parse(tree: &Value) -> Result<Kubeconfig, KubeconfigError> {
-    Kubeconfig::parse(&tree.to_string())
+fn parse(tree: &Value) -> Result<ClusterLogin, KubeconfigError> {
+    ClusterLogin::parse(&tree.to_string())
 }
 
 fn refusal(tree: &Value) -> String {
@@ -63,19 +63,19 @@ fn only_current_context_credentials_are_kept() {
         config.trusts_only_cas_in(&text(&pki, file::CA_CRT))
             && !config.trusts_only_cas_in(&text(&pki, file::ETCD_CA_CRT))
     );
-    let again = Kubeconfig::parse(config.render().expose()).unwrap();
+    let again = ClusterLogin::parse(config.render().expose()).unwrap();
     assert_eq!(again, config);
     assert!(!config.render().expose().contains("aws"));
     let by_token = parse(&mk(&pki, json!({ "token": "abc.def" }))).unwrap();
     assert_eq!((by_token.user(), by_token.not_after_ms()), (String::new(), None));
-    assert_eq!(Kubeconfig::parse(by_token.render().expose()).unwrap(), by_token);
+    assert_eq!(ClusterLogin::parse(by_token.render().expose()).unwrap(), by_token);
 }
 
 #[test]
 fn kubeadm_style_yaml_kubeconfig_is_accepted() {
     let pki = mk_pki();
     let yaml = serde_saphyr::to_string(&mk(&pki, certified(&pki))).unwrap();
-    assert!(Kubeconfig::parse(&yaml).is_ok());
+    assert!(ClusterLogin::parse(&yaml).is_ok());
 }
 
 #[test]
@@ -180,10 +180,10 @@ fn invalid_credentials_are_rejected_without_quoting_them() {
     }
     assert!(refusal(&mk(&pki, json!({ "token": "canary\ncanary" }))).starts_with("token has"));
     for broken in ["token: [canary", "users: canary", "users: [{name: a, user: canary}]", "canary"] {
-        let message = Kubeconfig::parse(broken).unwrap_err().to_string();
+        let message = ClusterLogin::parse(broken).unwrap_err().to_string();
         assert!(message.starts_with("the kubeconfig ") && !message.contains("canary"), "{message}");
     }
-    assert!(Kubeconfig::parse(&" ".repeat(BYTES_MAX + 1)).unwrap_err().to_string().contains("longer than"));
+    assert!(ClusterLogin::parse(&" ".repeat(BYTES_MAX + 1)).unwrap_err().to_string().contains("longer than"));
 }
 
 #[test]

@@ -3,10 +3,11 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_model::Cause;
 use muster_model::ca_rotation::{PkiUpdate, REVISIONS_PATH, Revisions, SigningKey, UPDATE_PATH};
+use muster_trust::kubeconfig::Kubeconfig;
 use muster_trust::snapshot::share_public_key;
 use zeroize::Zeroizing;
 
-use crate::clients::api::{KUBELET, items};
+use crate::clients::api::KUBELET;
 use crate::host::Host;
 use crate::host::content::read_text;
 use crate::host::static_pods::{API, CONTROLLER_MANAGER, ETCD, Pod};
@@ -18,10 +19,19 @@ use crate::jobs::update::change::Change;
 use crate::jobs::{failed, write_failure};
 use crate::report::JobResult;
 
-/// The section and name of a kubeconfig's embedded CAs.
-pub(super) const CA_DATA: (&str, &str) = ("cluster", "certificate-authority-data");
-/// The sections and names of a kubeconfig's embedded client certificate and key.
-pub(super) const CLIENT_DATA: [(&str, &str); 2] = [("user", "client-certificate-data"), ("user", "client-key-data")];
+/// A field of a kubeconfig with base64 data.
+#[derive(Clone, Copy, strum::Display)]
+pub(super) enum Field {
+    #[strum(to_string = "certificate-authority-data")]
+    Cas,
+    #[strum(to_string = "client-certificate-data")]
+    ClientCertificate,
+    #[strum(to_string = "client-key-data")]
+    ClientKey,
+}
+
+/// The fields of a kubeconfig's embedded client certificate and key.
+pub(super) const CLIENT_DATA: [Field; 2] = [Field::ClientCertificate, Field::ClientKey];
 
 /// The flags through which components read the files that a rotation replaces, with kubeadm's values
 /// (phases/controlplane/manifests.go, phases/etcd/local.go).
@@ -48,10 +58,14 @@ pub(crate) struct DesiredPki<'a> {
 }
 
 /// Returns the base64 value of a field in the kubeconfig's first cluster or user.
-pub(super) fn embedded(kubeconfig: &[u8], (section, name): (&str, &str)) -> Option<Zeroizing<String>> {
-    let parsed = manifest::parse(std::str::from_utf8(kubeconfig).ok()?);
-    let value = items(&parsed[format!("{section}s")]).first()?[section][name].as_str()?;
-    (!value.is_empty()).then(|| Zeroizing::new(value.to_owned()))
+pub(super) fn embedded(content: &[u8], field: Field) -> Option<Zeroizing<String>> {
+    let kubeconfig = Kubeconfig::parse(content).ok()?;
+    let value = match field {
+        Field::Cas => kubeconfig.first_cluster()?.certificate_authority_data.clone().map(Zeroizing::new),
+        Field::ClientCertificate => kubeconfig.users().next()?.client_certificate_data.clone(),
+        Field::ClientKey => kubeconfig.users().next()?.client_key_data.clone(),
+    };
+    value.filter(|value| !value.is_empty())
 }
 
 /// Plans a new base64 `value` for a field of the kubeconfig at `path`, if it has that field.
@@ -59,7 +73,7 @@ pub(super) fn embed(
     host: &dyn Host,
     change: &mut Change,
     path: &str,
-    field: (&str, &str),
+    field: Field,
     value: &str,
 ) -> Result<(), JobResult> {
     let content = change.read(host, path).unwrap_or_default();
@@ -68,7 +82,7 @@ pub(super) fn embed(
     if embedded(new.as_bytes(), field).is_none_or(|found| *found != value) {
         return Err(failed(
             Cause::InvalidConfiguration,
-            format!("cannot set {} in {path}: put its value on one line", field.1),
+            format!("cannot set {field} in {path}: put its value on one line"),
         ));
     }
     change.ensure(host, path, 0o600, new.as_bytes());
@@ -147,7 +161,7 @@ impl<'a> DesiredPki<'a> {
         self.key_files().for_each(|file| change.ensure(host, &file.path, file.mode, &file.content));
         let Some(bundle) = self.bundle(certificates::CA) else { return Ok(()) };
         for path in kubeconfigs::paths().filter(|path| *path != KUBELET) {
-            embed(host, change, path, CA_DATA, &STANDARD.encode(bundle))?;
+            embed(host, change, path, Field::Cas, &STANDARD.encode(bundle))?;
         }
         let signer = Some(first_block(bundle)).filter(|first| first.trim_ascii() != bundle.trim_ascii());
         change.ensure(host, SIGNER, 0o644, signer.unwrap_or_default());
@@ -168,7 +182,7 @@ impl<'a> DesiredPki<'a> {
         let mut change = Change::keeping_baseline(host, Scope::ControlPlane);
         self.plan_control_plane(host, &mut change)?;
         if let Some(bundle) = self.bundle(certificates::CA) {
-            embed(host, &mut change, KUBELET, CA_DATA, &STANDARD.encode(bundle))?;
+            embed(host, &mut change, KUBELET, Field::Cas, &STANDARD.encode(bundle))?;
         }
         change.write_files(host)?;
         record(host, self.update.revisions)

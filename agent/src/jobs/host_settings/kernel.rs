@@ -25,7 +25,7 @@ const WRITE: &str = r#"env printf '%s\n' "$1" >"$2""#;
 impl Upgrade<'_> {
     /// Configures the kernel. Fails without overlayfs only if `needs_overlay` is set, because
     /// another runtime may use another snapshotter.
-    pub(super) async fn configure_kernel(&self, needs_overlay: bool) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn configure_kernel(&self, needs_overlay: bool) -> Result<(), JobResult> {
         let mut modules = String::new();
         for module in [OVERLAY, BRIDGE_NETFILTER] {
             match self.load_module(module).await {
@@ -46,14 +46,14 @@ impl Upgrade<'_> {
     }
 
     /// Sets a sysctl until the next boot.
-    pub(in crate::jobs::update) async fn set_sysctl(&self, key: &str, value: &str) -> Result<(), JobResult> {
+    pub(super) async fn set_sysctl(&self, key: &str, value: &str) -> Result<(), JobResult> {
         let describe = |why| format!("cannot set the sysctl {key} to {value}: {why}");
         let written = self.run("sh", &["-c", WRITE, "sh", value, &sysctl_path(key)]).await;
         written.map(drop).map_err(|outcome| map_failure_message(outcome, describe))
     }
 
     /// Loads `module`, unless the kernel already has its feature.
-    pub(in crate::jobs::update) async fn load_module(&self, module: &str) -> Result<(), JobResult> {
+    pub(super) async fn load_module(&self, module: &str) -> Result<(), JobResult> {
         let is_present = match module {
             OVERLAY => read_text(self.host, "/proc/filesystems").split_whitespace().any(|name| name == OVERLAY),
             BRIDGE_NETFILTER => self.host.exists(&sysctl_path(SYSCTLS[1])),

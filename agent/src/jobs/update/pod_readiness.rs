@@ -1,16 +1,13 @@
-//! Restarts the kubelet of a node that is not drained, as for `muster node restart-kubelet`.
+//! Waits for the Pods of a node whose kubelet restarts without a drain.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use muster_model::maintenance::upgrade::Target;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::Upgrade;
 use crate::clients::api::{self, KUBELET, Request};
-use crate::jobs::kubeadm::{Kubeadm, Scrubber};
-use crate::jobs::{Job, JobReporter, done};
 use crate::report::JobResult;
 
 /// How long a restarted kubelet may take to report a Pod as not Ready. It is the period of its status updates.
@@ -18,21 +15,6 @@ const STATUS_DELAY: Duration = Duration::from_secs(10);
 /// How long to wait for such a Pod to be Ready again. It may be failing for another reason.
 const PODS_TIMEOUT: Duration = Duration::from_secs(120);
 const PODS_POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-impl Kubeadm {
-    /// Restarts the kubelet, and waits until the cluster shows that it is running.
-    pub(crate) async fn restart_kubelet(&self, job: &Job, reporter: &JobReporter) -> JobResult {
-        let (host, scrubber, target) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub), Target::default());
-        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
-        let restart = async {
-            upgrade.run("systemctl", &["restart", "kubelet"]).await?;
-            let problem = "the restarted kubelet does not renew its Lease: see `journalctl -u kubelet`";
-            upgrade.await_heartbeat(problem).await
-        };
-        let outcome = Box::pin(upgrade.awaiting_pods(Box::pin(restart))).await;
-        outcome.map_or_else(|outcome| outcome, |()| JobResult::Succeeded(done("the kubelet was restarted".to_owned())))
-    }
-}
 
 impl Upgrade<'_> {
     /// Returns the Ready condition of each of this node's Pods that has a readiness probe, by UID.
@@ -55,7 +37,7 @@ impl Upgrade<'_> {
     /// Awaits `restart`, and then the Pods that were Ready, so that the next node does not take a Service's last endpoint.
     ///
     /// Before Kubernetes 1.35, a kubelet that starts reports Pods as not Ready until their next readiness probe (KEP-4781).
-    pub(super) async fn awaiting_pods<T>(
+    pub(in crate::jobs) async fn awaiting_pods<T>(
         &self,
         restart: impl Future<Output = Result<T, JobResult>> + Unpin,
     ) -> Result<T, JobResult> {

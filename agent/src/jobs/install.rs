@@ -4,17 +4,15 @@
 //! The job first downloads and checks everything, with the same code as an upgrade. Every later step
 //! compares before it writes, so the job resumes after a crash by running again.
 
-mod kernel;
-
 use muster_model::Cause;
 use muster_model::enums::SoftwareSource;
 use muster_model::release::minor;
 
-use super::Upgrade;
-use super::binaries::{self, KUBELET};
-use super::runtime::{CNI_DIR, Runtime};
-use crate::instruction::JobKind;
-use crate::jobs::{done, failed, write_failure};
+use crate::jobs::kubeadm::Kubeadm;
+use crate::jobs::update::binaries::{self, KUBELET};
+use crate::jobs::update::runtime::{CNI_DIR, Runtime};
+use crate::jobs::update::{Upgrade, take_over};
+use crate::jobs::{Job, JobReporter, done, failed, write_failure};
 use crate::report::{JobResult, Observations};
 
 /// The directory of the units that the agent writes.
@@ -88,14 +86,33 @@ ExecStart={path} --config=/var/lib/kubelet/config.yaml --kubeconfig=/etc/kuberne
     )
 }
 
+impl Kubeadm {
+    /// Runs `install-software`.
+    pub(crate) async fn install(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        match Upgrade::for_target(self, job, reporter) {
+            Ok(upgrade) => upgrade.conclude(Box::pin(upgrade.install_in_stage()).await).await,
+            Err(refused) => refused,
+        }
+    }
+}
+
 impl Upgrade<'_> {
-    /// Checks whether this is the `install-software` job.
-    pub(super) fn is_install(&self) -> bool {
-        self.job.kind == JobKind::InstallSoftware
+    async fn install_in_stage(&self) -> Result<Observations, JobResult> {
+        let _files = self.lock_files().await?;
+        self.check_not_member()?;
+        take_over(self.host).await;
+        self.open_stage()?;
+        self.checkpoint_tmp_dirs()?;
+        let outcome = Box::pin(self.install_software()).await;
+        // A stopped job resumes.
+        if outcome != Err(JobResult::Stopped) {
+            self.clean_up(outcome.is_ok());
+        }
+        outcome
     }
 
     /// Fails if the machine has files of a cluster. Only a rollout may change a running node.
-    pub(super) fn check_not_member(&self) -> Result<(), JobResult> {
+    fn check_not_member(&self) -> Result<(), JobResult> {
         let Some(trace) = self.kubeadm.traces().into_iter().next() else { return Ok(()) };
         let message = format!(
             "nothing was installed, because this machine is or was a cluster member (it has {trace}): adopt it, or \
@@ -104,7 +121,7 @@ impl Upgrade<'_> {
         Err(failed(Cause::AlreadyJoined, message))
     }
 
-    pub(super) async fn install_software(&self) -> Result<Observations, JobResult> {
+    async fn install_software(&self) -> Result<Observations, JobResult> {
         self.phase("fetch");
         self.check_sources()?;
         if !self.host.has_program("systemctl") {

@@ -214,7 +214,7 @@ impl Upgrade<'_> {
     }
 
     /// Tests the registries that `prepare-host` could not, because the machine had no runtime yet.
-    pub(in crate::jobs::update) async fn probe_recorded_registries(&self) -> Result<(), JobResult> {
+    pub(in crate::jobs) async fn probe_recorded_registries(&self) -> Result<(), JobResult> {
         let applied = HostRecord::load(self.host).applied;
         self.probe_registries(&applied, &Endpoint::required(&applied)).await
     }

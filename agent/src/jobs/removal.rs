@@ -5,10 +5,10 @@ use muster_model::job::{JobArgument, RemovalMode};
 use muster_model::maintenance::upgrade::Target;
 use tokio::time::Instant;
 
-use super::{OUTAGE_TIMEOUT, Upgrade, take_over};
 use crate::clients::etcd;
 use crate::host::static_pods::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
-use crate::jobs::kubeadm::{Kubeadm, Scrubber};
+use crate::jobs::kubeadm::Kubeadm;
+use crate::jobs::update::{OUTAGE_TIMEOUT, Upgrade, take_over};
 use crate::jobs::{Job, JobReporter, done, failed, virtual_ip, write_failure};
 use crate::report::{JobResult, Observations};
 
@@ -19,9 +19,7 @@ impl Kubeadm {
     /// Hands over the virtual IP and etcd's leadership, and stops this node's API server, controller
     /// manager and scheduler permanently. Also removes the etcd member if the job's argument says so.
     pub(crate) async fn leave_control_plane(&self, job: &Job, reporter: &JobReporter) -> JobResult {
-        let (host, scrubber, target) = (self.host.as_ref(), Scrubber::default(), Target::default());
-        let work = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
-        Box::pin(work.leave()).await.map_or_else(|outcome| outcome, JobResult::Succeeded)
+        JobResult::of(Box::pin(Upgrade::new(self, job, reporter, Target::default()).leave()).await)
     }
 }
 

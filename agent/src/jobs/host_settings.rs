@@ -3,7 +3,8 @@
 //! A job makes the machine converge to its settings, one subsystem after another. Each step compares
 //! before it writes, so a job resumes by running again, and a rollback converges to the previous settings.
 
-pub(super) mod network;
+mod kernel;
+pub(crate) mod network;
 mod registries;
 mod services;
 
@@ -17,14 +18,14 @@ use muster_model::{Cause, Faults};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::Upgrade;
-use super::runtime::SOCKET;
 use crate::clients::api::{self, Request};
 use crate::host::content::{file_sha256, read_text, sha256};
 use crate::instruction::JobKind;
 use crate::jobs::configuration::host::{HostRecord, OwnFile, OwnSysctl, RECORD, Subsystem};
 use crate::jobs::configuration::host::{missing_packages, read_sysctl, sysctl_path};
-use crate::jobs::kubeadm::{Kubeadm, Scrubber};
+use crate::jobs::kubeadm::Kubeadm;
+use crate::jobs::update::Upgrade;
+use crate::jobs::update::runtime::SOCKET;
 use crate::jobs::{Job, JobReporter, configuration, done, failed, map_failure_message, write_failure};
 use crate::report::{JobResult, MESSAGE_BYTES_MAX, Observations, clip};
 
@@ -80,6 +81,14 @@ fn cannot_apply(message: impl Into<String>) -> JobResult {
 }
 
 impl Kubeadm {
+    /// Runs `prepare-host` or `update-host`.
+    pub(crate) async fn update_host(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        match Upgrade::for_target(self, job, reporter) {
+            Ok(upgrade) => upgrade.conclude(Box::pin(upgrade.configure_host()).await).await,
+            Err(refused) => refused,
+        }
+    }
+
     /// Removes the passwords, keys and other host settings of the cluster that the machine has left. `seen`
     /// is the result of its reset.
     pub(crate) async fn remove_host_settings(
@@ -88,8 +97,7 @@ impl Kubeadm {
         reporter: &JobReporter,
         mut seen: Observations,
     ) -> JobResult {
-        let (host, scrubber, target) = (self.host.as_ref(), Scrubber::default(), Target::default());
-        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
+        let (host, upgrade) = (self.host.as_ref(), Upgrade::new(self, job, reporter, Target::default()));
         if !host.exists(RECORD) {
             return JobResult::Succeeded(seen);
         }
@@ -106,8 +114,7 @@ impl Kubeadm {
 }
 
 impl Upgrade<'_> {
-    /// Runs `prepare-host` or `update-host`.
-    pub(super) async fn configure_host(&self) -> Result<Observations, JobResult> {
+    async fn configure_host(&self) -> Result<Observations, JobResult> {
         self.phase("host");
         let (desired, mut record) = (self.desired_host()?, HostRecord::load(self.host));
         if self.job.kind == JobKind::UpdateHost && !self.target.overwrite_drift && !record.is_unfinished {

@@ -7,14 +7,13 @@ use muster_model::maintenance::drain::REBOOT_REQUIRED;
 use muster_model::maintenance::patch::{Package, Patch, PatchResult};
 use muster_model::maintenance::upgrade::Target;
 
-use super::checkpoint::STAGE;
-use super::{Upgrade, check_files};
 use crate::instruction::JobKind;
-use crate::jobs::kubeadm::{Kubeadm, Scrubber};
+use crate::jobs::kubeadm::Kubeadm;
 use crate::jobs::os_updates::{DOWNLOADS, Packages};
 use crate::jobs::reboot::{self, kernel, services};
+use crate::jobs::update::checkpoint::STAGE;
+use crate::jobs::update::{Upgrade, check_files};
 use crate::jobs::{Job, JobReporter, done, failed, write_failure};
-use crate::preflight::JoinProgress;
 use crate::report::{JobResult, Observations};
 
 /// The [`Target`] of the last `prepare-patch`, with only the packages that this machine needs. It is
@@ -38,7 +37,7 @@ fn describe(packages: usize, has_runtime: bool) -> String {
 impl Kubeadm {
     /// Runs `prepare-patch` or `patch`.
     pub(crate) async fn patch(&self, job: &Job, reporter: &JobReporter) -> JobResult {
-        let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
+        let host = self.host.as_ref();
         let requested = job.argument.update_target().and_then(|it| Some((it.clone(), it.patch.clone()?)));
         let Some((mut target, mut patch)) = requested else { return JobResult::Failed(job.wrong_argument()) };
         if job.kind == JobKind::Patch {
@@ -52,15 +51,11 @@ impl Kubeadm {
         if let Err(why) = check_files(&target) {
             return failed(Cause::PayloadUnreadable, format!("invalid patch request: {why}"));
         }
-        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
+        let upgrade = Upgrade::new(self, job, reporter, target);
         if job.kind == JobKind::PreparePatch {
-            return Box::pin(upgrade.prepare_patch(patch)).await.map_or_else(|outcome| outcome, JobResult::Succeeded);
+            return JobResult::of(Box::pin(upgrade.prepare_patch(patch)).await);
         }
-        let outcome = Box::pin(upgrade.install_patch(&patch)).await;
-        if outcome != Err(JobResult::Stopped) {
-            reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
-        }
-        outcome.map_or_else(|outcome| outcome, JobResult::Succeeded)
+        upgrade.conclude(Box::pin(upgrade.install_patch(&patch)).await).await
     }
 }
 

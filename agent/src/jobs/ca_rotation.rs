@@ -13,9 +13,6 @@ use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::change::Change;
-use super::health::Awaited;
-use super::{READY_TIMEOUT, Upgrade, renewal};
 use crate::clients::api::{self, KUBELET, Request};
 use crate::host::content::{read_content, read_text};
 use crate::host::static_pods::{ETCD, PODS};
@@ -25,22 +22,19 @@ use crate::jobs::configuration::Scope;
 use crate::jobs::configuration::render::WORK;
 use crate::jobs::kubeadm::certificates::{self, CA, LEAVES, Leaf, PKI, first_block, is_signed_by};
 use crate::jobs::kubeadm::existing_node::CA_FILE;
-use crate::jobs::kubeadm::{Kubeadm, Scrubber, kubelet_certificate};
+use crate::jobs::kubeadm::{Kubeadm, kubelet_certificate};
+use crate::jobs::update::change::Change;
+use crate::jobs::update::health::Awaited;
+use crate::jobs::update::{READY_TIMEOUT, Upgrade, renewal, take_over};
 use crate::jobs::{Job, JobReporter, done, failed, write_failure};
-use crate::preflight::JoinProgress;
 use crate::report::{JobResult, Observations};
-use files::{CA_DATA, CLIENT_DATA, DesiredPki, embed, embedded};
+use files::{CLIENT_DATA, DesiredPki, Field, embed, embedded};
 
 impl Kubeadm {
     /// Runs `update-control-plane-pki` or `update-kubelet-pki`.
     pub(crate) async fn update_pki(&self, job: &Job, reporter: &JobReporter) -> JobResult {
-        let (host, scrubber, target) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub), Target::default());
-        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
-        let outcome = Box::pin(upgrade.execute()).await;
-        if outcome != Err(JobResult::Stopped) {
-            reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
-        }
-        outcome.map_or_else(|outcome| outcome, JobResult::Succeeded)
+        let upgrade = Upgrade::new(self, job, reporter, Target::default());
+        upgrade.conclude(Box::pin(upgrade.apply_pki()).await).await
     }
 }
 
@@ -52,7 +46,10 @@ fn is_current(host: &dyn Host, path: &str, bundle: &[u8]) -> bool {
 
 impl Upgrade<'_> {
     /// Updates the control plane or the kubelet, and then records its revision.
-    pub(super) async fn apply_pki(&self) -> Result<Observations, JobResult> {
+    async fn apply_pki(&self) -> Result<Observations, JobResult> {
+        let _files = self.lock_files().await?;
+        take_over(self.host).await;
+        self.resume().await?;
         let pki = DesiredPki::of(&self.job.payload)
             .ok_or_else(|| failed(Cause::PayloadUnreadable, "the server sent no keys"))?;
         pki.check_not_stale(self.host)?;
@@ -158,7 +155,7 @@ impl Upgrade<'_> {
                 }
             }
             change.ensure(host, CA_FILE, 0o644, bundle);
-            embed(host, &mut change, KUBELET, CA_DATA, &STANDARD.encode(bundle))?;
+            embed(host, &mut change, KUBELET, Field::Cas, &STANDARD.encode(bundle))?;
             change.write_files(host)?;
             if !is_current(host, KUBELET, bundle) {
                 let message = format!(
