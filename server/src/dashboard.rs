@@ -22,12 +22,9 @@ use axum::{
     response::Response,
 };
 use http::{Extensions, Uri};
-use muster_cli::{
-    client::Session,
-    dashboard::{
-        Actions, Authenticator, Fleet, FleetCache, Role, SignInError, Site, User, Viewer, follow, perform, queue,
-        router,
-    },
+use muster_cli::client::Session;
+use muster_dashboard::{
+    Actions, Authenticator, Fleet, FleetCache, Role, SignInError, Site, User, Viewer, follow, perform, queue, router,
 };
 use muster_state::{
     Digest,
@@ -233,7 +230,7 @@ impl Authenticator for DashboardSessions {
         &self.0.site
     }
 
-    fn single_sign_on(&self) -> Option<&dyn muster_cli::dashboard::SingleSignOn> {
+    fn single_sign_on(&self) -> Option<&dyn muster_dashboard::SingleSignOn> {
         Some(self)
     }
 

@@ -20,11 +20,11 @@ use muster_cli::{
     args::{DemoArgs, Fault},
     client::{Session, request_id},
     context::Context,
-    dashboard::DemoPages,
     exit::{Exit, Failure},
     muster_token::MusterToken,
     time_limit::timed_out,
 };
+use muster_dashboard::DemoPages;
 use muster_model::{Admission, ClusterSpec, KeyAlgorithm, Kubernetes, NamedNode, NodeName, Pool, Role};
 use muster_proto::admin::v1::{
     ApplyClusterRequest, Cluster, CreateTokenRequest, DeleteClusterRequest, GetStatusRequest, ListNodesRequest, Node,

@@ -18,6 +18,9 @@ fn main() -> ExitCode {
     let runners = Runners {
         serve: |args| Box::pin(foreground::run(args)),
         demo: |args, fleet| Box::pin(demo::run(args, fleet)),
+        dashboard: |args, globals, environment, console| {
+            Box::pin(muster_dashboard::run(args, globals, environment, console))
+        },
         init: |args, backup| host::init::run(args, backup.map(|it| it.decode(Contents::parse)).transpose()?),
         join: |args| Box::pin(server_join::run(args)),
         storage: |command| Box::pin(offline::storage(command)),

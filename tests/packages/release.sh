@@ -58,7 +58,7 @@ jq -r '.components[] | select(.purl) | "==== \(.name) \(.version):"' ./*.cdx.jso
 for text in 'Meta Platforms' 'Daan Leijen' 'fiat-crypto' 'GNU LESSER GENERAL PUBLIC LICENSE' 'GCC RUNTIME LIBRARY EXCEPTION' 'Rust Standard Library'; do
   grep -qF "$text" licences.txt || die "licences.txt lacks '$text'"
 done
-[ "$(cd "$TOP/server/cli/src/dashboard/assets" && echo *)" = 'logo.svg page.css page.js' ] ||
+[ "$(cd "$TOP/server/dashboard/src/assets" && echo *)" = 'logo.svg page.css page.js' ] ||
   die "the dashboard's assets have changed; update their notice in deploy/packages/dependencies.sh"
 
 section "the agents contain the release keys"

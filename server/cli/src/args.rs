@@ -1,5 +1,6 @@
 //! Command-line argument definitions. The `command` module executes the parsed commands.
 
+mod dashboard;
 pub(crate) mod help;
 mod local;
 mod options;
@@ -24,7 +25,6 @@ pub use crate::cluster::args::{
 pub use crate::common_args::values::{Condition, LabelQuery, Since, Subject};
 pub use crate::common_args::{Format, GetArgs, Globals, Kind};
 pub use crate::context::args::ContextCommand;
-pub use crate::dashboard::args::DashboardArgs;
 pub use crate::doctor::args::{DoctorArgs, SupportArgs};
 pub use crate::etcd::args::{EtcdArgs, EtcdCommand, RemoveEtcdMemberArgs};
 pub use crate::etcd_backup::args::SnapshotCommand;
@@ -47,6 +47,7 @@ pub use crate::server::args::{
 pub use crate::snippet::args::{SnippetArgs, SnippetKind};
 pub use crate::snippet::dnsmasq::DnsmasqArgs;
 pub use crate::token::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
+pub use dashboard::DashboardArgs;
 pub use help::definition;
 pub use local::{
     CompletionArgs, DemoArgs, Fault, ForceNewClusterArgs, HelpArgs, ManualArgs, PinArgs, ServeArgs, StorageCommand,

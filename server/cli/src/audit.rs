@@ -50,7 +50,7 @@ async fn read(
 }
 
 /// Passes each requested record to `each`, oldest first.
-pub(crate) async fn records(
+pub async fn records(
     request: ExportAuditRequest,
     session: &Session,
     mut each: impl FnMut(AuditRecord),

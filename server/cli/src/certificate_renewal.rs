@@ -1,6 +1,6 @@
 //! `muster cluster renew`: requests a certificate renewal and waits for it.
 
-pub(crate) mod output;
+pub mod output;
 
 use muster_model::JobKind;
 use muster_proto::admin::v1::RenewCertificatesRequest;

@@ -7,7 +7,7 @@ mod find;
 mod follow;
 mod list;
 pub(crate) mod reach;
-pub(crate) mod renewal;
+pub mod renewal;
 mod response_metadata;
 mod sealed;
 mod session;

@@ -10,7 +10,7 @@ pub(crate) mod gitops;
 pub(crate) mod import;
 mod managed_files;
 mod node_tokens;
-pub(crate) mod output;
+pub mod output;
 mod rbac;
 pub(crate) mod restore;
 pub(crate) mod sources;

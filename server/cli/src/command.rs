@@ -36,8 +36,7 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::job::{self, lock};
 use crate::{
-    audit, backup, bundle, context, dashboard, etcd, kubeconfig, login, node, operation, os_image, server, snippet,
-    token,
+    audit, backup, bundle, context, etcd, kubeconfig, login, node, operation, os_image, server, snippet, token,
 };
 
 /// Runs a CLI command. Commands such as `serve` and `doctor` are not handled here, but dispatched
@@ -74,7 +73,6 @@ pub(super) async fn run(
         Command::Version(args) if args.client || !context::config_exists(globals, environment) => {
             status::client_version(console)
         }
-        Command::Dashboard(args) if !args.link => dashboard::run(&args, globals, environment, console).await,
         Command::Login(args) => Box::pin(login::run(&args, globals, environment, console)).await,
         Command::Logout => Box::pin(login::log_out(globals, environment, console)).await,
         command => {

@@ -1,6 +1,6 @@
 //! The arguments that commands of several features share.
 
-pub(crate) mod values;
+pub mod values;
 
 use std::path::PathBuf;
 use std::time::Duration;

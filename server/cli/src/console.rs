@@ -16,8 +16,8 @@ use indicatif::ProgressBar;
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-pub(super) use crate::escape::{plain, plain_lines};
-pub(super) use age::{age, age_since, format_timestamp, span, time_left, timestamp};
+pub use crate::escape::{plain, plain_lines};
+pub use age::{age, age_since, format_timestamp, span, time_left, timestamp};
 pub(super) use message::{Document, Items, json_line, json_pretty, yaml};
 pub(super) use stderr::StderrHandle;
 pub(super) use table::{CellColour, Table};
@@ -30,7 +30,7 @@ use crate::exit::{Exit, Failure, NOT_FOUND};
 const TICK: std::time::Duration = std::time::Duration::from_millis(120);
 
 /// A command's standard streams and the user's output preferences.
-pub(super) struct Console {
+pub struct Console {
     out: Box<dyn Write>,
     err: StderrHandle,
     input: Box<dyn BufRead>,
@@ -94,7 +94,7 @@ impl Console {
     /// # Errors
     /// Fails if standard output cannot be written. A broken pipe yields a failure that exits
     /// silently with code 0.
-    pub(super) fn data(&mut self, text: &str) -> Result<(), Failure> {
+    pub fn data(&mut self, text: &str) -> Result<(), Failure> {
         let end = if text.ends_with('\n') { "" } else { "\n" };
         let written = write!(self.out, "{text}{end}").and_then(|()| self.out.flush());
         written.map_err(|error| match error.kind() {
@@ -150,7 +150,7 @@ impl Console {
     }
 
     /// Prints an informational message to standard error, unless `--quiet` is set.
-    pub(super) fn info(&mut self, msg: &str) {
+    pub fn info(&mut self, msg: &str) {
         if !self.quiet {
             self.warn(msg);
         }

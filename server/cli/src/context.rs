@@ -22,7 +22,7 @@ use crate::exit::{Exit, Failure};
 
 pub use edit::EditError;
 pub use first::{FirstContext, write_first_context};
-pub(super) use learn::{ResponseMetadata, learn, save_root_pin};
+pub use learn::{ResponseMetadata, learn, save_root_pin};
 pub(super) use manage::{add, all, in_directory, make_current};
 pub(super) use sign_in::{for_sign_in, remove_cached_certificates, save_sign_in};
 
@@ -200,7 +200,7 @@ pub(super) fn is_context_expected(globals: &Globals, environment: &Environment) 
 ///
 /// # Errors
 /// Fails if the context does not exist or the file cannot be read.
-pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Context, Failure> {
+pub fn choose(globals: &Globals, environment: &Environment) -> Result<Context, Failure> {
     let path = file(globals, environment)?;
     let config = read(&path)?;
     if globals.context.is_none() && environment.home.as_ref().is_some_and(|home| home.join(DEFAULT_PATH) == path) {

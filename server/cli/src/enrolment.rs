@@ -18,7 +18,7 @@ use crate::new_file::SecretFile;
 
 /// The enrolment URLs, and the CA pin that machines use to authenticate the fleet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct EnrolmentEndpoint {
+pub struct EnrolmentEndpoint {
     urls: Vec<String>,
     pin: Pin,
     boot: BootFiles,
@@ -43,7 +43,7 @@ impl EnrolmentEndpoint {
     /// # Errors
     /// Fails if the server returns no enrolment URL, or a value that is unsafe to paste into a
     /// shell.
-    pub(crate) async fn fetch_from_server(session: &Session) -> Result<Self, Failure> {
+    pub async fn fetch_from_server(session: &Session) -> Result<Self, Failure> {
         let status = session.status().await?;
         let release = status.boot.unwrap_or_default();
         let digests = release.files.into_iter().map(|file| (file.name, file.sha256)).collect();
@@ -87,7 +87,7 @@ impl EnrolmentEndpoint {
 
     /// Returns the enrolment command for one machine. The command pipes the token from the shell
     /// built-in `echo`, which keeps the token out of the process list.
-    pub(crate) fn line(&self, token: &MusterToken) -> Zeroizing<String> {
+    pub fn line(&self, token: &MusterToken) -> Zeroizing<String> {
         Zeroizing::new(format!("echo {} | {}", token.expose(), self.command()))
     }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 /// The environment variables that the CLI uses. `MUSTER_SERVER` is read by clap instead.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Environment {
+pub struct Environment {
     /// The value of `HOME`.
     pub(super) home: Option<PathBuf>,
     /// The value of `MUSTER_CONFIG`: the path of the configuration file.

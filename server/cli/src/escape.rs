@@ -7,7 +7,7 @@ use regex::Regex;
 
 /// Escapes every control, invisible and bidirectional formatting character in `text` as `\u{…}`,
 /// including newlines.
-pub(crate) fn plain(text: &str) -> String {
+pub fn plain(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         if c.is_control() || is_invisible(c) {
@@ -21,7 +21,7 @@ pub(crate) fn plain(text: &str) -> String {
 }
 
 /// Escapes `text` like [`plain`], but keeps the line breaks between its lines.
-pub(crate) fn plain_lines(text: &str) -> String {
+pub fn plain_lines(text: &str) -> String {
     text.lines().map(plain).collect::<Vec<_>>().join("\n")
 }
 

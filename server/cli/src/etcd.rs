@@ -1,7 +1,7 @@
 //! `muster etcd`: lists and removes members of a cluster's etcd.
 
 pub(crate) mod args;
-pub(crate) mod output;
+pub mod output;
 
 use muster_proto::admin::v1::{Cluster, Etcd, EtcdMember, RemoveEtcdMemberRequest};
 

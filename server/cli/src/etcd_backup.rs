@@ -1,7 +1,7 @@
 //! `muster cluster snapshot`: takes, lists, pins and exports etcd snapshots.
 
 pub(crate) mod args;
-pub(crate) mod output;
+pub mod output;
 
 use std::io::Write as _;
 use std::ops::ControlFlow;
@@ -68,7 +68,7 @@ pub(crate) async fn take(
 }
 
 /// Takes a snapshot, and returns it once it is stored.
-pub(crate) async fn take_quietly(request: TakeEtcdSnapshotRequest, session: &Session) -> Result<EtcdSnapshot, Failure> {
+pub async fn take_quietly(request: TakeEtcdSnapshotRequest, session: &Session) -> Result<EtcdSnapshot, Failure> {
     let responses = session.call(async |client| client.clusters().take_etcd_snapshot(request.clone()).await).await?;
     let taken = first_message(responses).await?;
     taken.ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call before the etcd snapshot was stored"))

@@ -78,7 +78,7 @@ pub(super) async fn run(
 }
 
 /// Returns a kubeconfig, in YAML, for any machine on which `muster` is installed. It contains no secrets.
-pub(crate) fn for_download(cluster: &Cluster) -> Result<String, Failure> {
+pub fn for_download(cluster: &Cluster) -> Result<String, Failure> {
     let endpoint = parse_address(&show::endpoint(cluster))?;
     let user = json!({ "exec": {
         "apiVersion": credential::API_VERSION,

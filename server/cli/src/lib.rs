@@ -8,8 +8,8 @@
 //! server's crates.
 //!
 //! `console` and `show` format the output: data goes to stdout and messages to stderr. Errors are
-//! reported as a [`Failure`] with one of the exit codes in [`exit`]. [`dashboard`] and [`doctor`]
-//! present the fleet's health, and [`cluster_file`] and [`inventory`] parse input files.
+//! reported as a [`Failure`] with one of the exit codes in [`exit`]. [`doctor`]
+//! presents the fleet's health, and [`cluster_file`] and [`inventory`] parse input files.
 //!
 //! The crate holds no fleet state and makes no decisions about clusters.
 //!
@@ -29,44 +29,43 @@
 mod agent;
 pub mod args;
 mod artifact;
-mod audit;
+pub mod audit;
 mod backup;
 mod bundle;
 mod ca_rotation;
-mod certificate_renewal;
+pub mod certificate_renewal;
 pub mod client;
 pub mod cluster;
 mod command;
-mod common_args;
-mod console;
+pub mod common_args;
+pub mod console;
 pub mod context;
-pub mod dashboard;
 pub mod doctor;
-mod enrolment;
-mod environment;
+pub mod enrolment;
+pub mod environment;
 mod escape;
-mod etcd;
-mod etcd_backup;
+pub mod etcd;
+pub mod etcd_backup;
 pub mod exit;
 mod fingerprint;
 pub mod inventory;
 mod job;
-mod kubeconfig;
-mod login;
-mod maintenance;
+pub mod kubeconfig;
+pub mod login;
+pub mod maintenance;
 pub mod muster_token;
 mod new_file;
-mod node;
-mod operation;
+pub mod node;
+pub mod operation;
 mod os_image;
 mod power;
 mod server;
-mod show;
+pub mod show;
 mod snippet;
 mod support;
 pub mod time_limit;
-mod token;
-mod verdict;
+pub mod token;
+pub mod verdict;
 
 use std::future::Future;
 use std::io::Write as _;
@@ -78,12 +77,12 @@ use muster_secrets::backup::{Archive, BackupError, BackupFile, Counts, Recipient
 use tokio::runtime::Builder;
 
 use crate::args::{
-    Cli, ClusterCommand, Command, DemoArgs, DoctorArgs, InitServerArgs, JoinServerArgs, RestoreArgs, ServeArgs,
-    ServerCommand, StorageCommand,
+    Cli, ClusterCommand, Command, DashboardArgs, DemoArgs, DoctorArgs, InitServerArgs, JoinServerArgs, RestoreArgs,
+    ServeArgs, ServerCommand, StorageCommand,
 };
 pub use crate::backup::OpenedBackup;
 use crate::backup::args::StoppedArgs;
-use crate::common_args::Format;
+use crate::common_args::{Format, Globals};
 use crate::console::Console;
 use crate::context::Context;
 use crate::doctor::host::HostInspection;
@@ -95,6 +94,14 @@ pub type StoppedBackup = (Archive, Vec<std::path::PathBuf>);
 
 /// A function that decodes and checks the state in a backup, and counts its objects.
 pub type CountBackup = fn(&BackupFile) -> Result<Counts, BackupError>;
+
+/// A function that serves the dashboard until it fails.
+pub type ServeDashboard = for<'a> fn(
+    &'a DashboardArgs,
+    &'a Globals,
+    &'a Environment,
+    &'a mut Console,
+) -> Pin<Box<dyn Future<Output = Result<Exit, Failure>> + 'a>>;
 
 /// The future returned by a function in [`Runners`]. If it fails with a [`Failure`], the process
 /// exits with that failure's code.
@@ -109,6 +116,8 @@ pub struct Runners {
     /// Runs `muster demo`, which joins simulated machines to a cluster. If a context is given, the
     /// demo uses that context's fleet.
     pub demo: fn(DemoArgs, Option<Context>) -> Task,
+    /// Runs `muster dashboard`, which serves the web pages on loopback.
+    pub dashboard: ServeDashboard,
     /// Runs `muster server init`, which initialises and starts the `muster.service` systemd unit,
     /// from a decrypted backup if one is given.
     pub init: fn(&InitServerArgs, Option<OpenedBackup>) -> Result<(), Failure>,
@@ -173,6 +182,9 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         Command::Support(args) => {
             let inspection = (runners.inspect_host)(&args.host, context::config_exists(&cli.globals, &environment));
             block_on_client(limit, support::run(&args, &inspection, &cli.globals, &environment, &mut console))
+        }
+        Command::Dashboard(args) if !args.link => {
+            block_on_client(limit, (runners.dashboard)(&args, &cli.globals, &environment, &mut console))
         }
         Command::Manual(args) => command::manual(&args, (runners.agent)()),
         command => block_on_client(

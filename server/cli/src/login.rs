@@ -1,6 +1,6 @@
 //! `muster login` and `muster logout`: sign in through an OpenID Connect issuer, and end a sign-in.
 
-pub(crate) mod code_flow;
+pub mod code_flow;
 pub(crate) mod issuer;
 mod service;
 
@@ -57,7 +57,7 @@ pub struct LoginArgs {
 }
 
 /// Generates a user's key, and a certificate request for it.
-pub(crate) fn new_key() -> Result<(KeyPair, Vec<u8>), Failure> {
+pub fn new_key() -> Result<(KeyPair, Vec<u8>), Failure> {
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(Failure::invalid)?;
     let csr = renewal::csr_for_key(&key).map_err(Failure::invalid)?;
     Ok((key, csr))

@@ -1,6 +1,6 @@
 //! The commands and output for rollouts, drains and reboots.
 
 pub(crate) mod args;
-pub(crate) mod node;
-pub(crate) mod output;
-pub(crate) mod rollout;
+pub mod node;
+pub mod output;
+pub mod rollout;

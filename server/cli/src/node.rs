@@ -2,21 +2,21 @@
 
 mod adopt;
 pub(crate) mod approve;
-pub(crate) mod approve_known;
+pub mod approve_known;
 mod approve_new;
 pub(crate) mod args;
-pub(crate) mod critical_path;
+pub mod critical_path;
 mod import;
-pub(crate) mod logs;
-pub(crate) mod output;
+pub mod logs;
+pub mod output;
 mod recognised;
 mod remove;
 mod remove_pending_nodes;
 mod retry;
 mod wipe_disk;
 
-pub(crate) use muster_health::show::is_being_removed;
-pub(crate) use recognised::{RecognisedMachine, recognised_machines};
+pub use muster_health::show::is_being_removed;
+pub use recognised::{RecognisedMachine, recognised_machines};
 
 use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
@@ -34,11 +34,16 @@ use crate::show::{self, node_name};
 /// An action that takes a node and a reason. Its string form is the subcommand name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
-pub(crate) enum NodeAction {
+pub enum NodeAction {
+    /// Denies a pending machine.
     Deny,
+    /// Repeats what has failed.
     Retry,
+    /// Removes the node's record.
     Remove,
+    /// Locks the node.
     Lock,
+    /// Unlocks the node.
     Unlock,
 }
 
@@ -69,7 +74,7 @@ impl NodeAction {
     }
 
     /// Returns the action's name in the past tense.
-    pub(crate) fn done(self) -> &'static str {
+    pub fn done(self) -> &'static str {
         match self {
             NodeAction::Deny => "denied",
             NodeAction::Retry => "retried",
@@ -83,7 +88,7 @@ impl NodeAction {
     ///
     /// # Errors
     /// Fails if the server rejects the request or no server is reachable.
-    pub(crate) async fn call(self, session: &Session, request: &NodeRequest) -> Result<Node, Failure> {
+    pub async fn call(self, session: &Session, request: &NodeRequest) -> Result<Node, Failure> {
         let call = async |client: Client| match self {
             NodeAction::Deny => client.nodes().deny_node(request.clone()).await,
             NodeAction::Retry => client.nodes().retry_node(request.clone()).await,
@@ -268,7 +273,7 @@ async fn change_each(
 
 /// Builds an approval request for `node`. The request includes the node's key fingerprint and the
 /// revision of its hardware facts, so that the server can reject it if either has changed.
-pub(crate) fn approval(node: &Node) -> ApproveNodeRequest {
+pub fn approval(node: &Node) -> ApproveNodeRequest {
     ApproveNodeRequest {
         request_id: request_id(),
         node: node.id.clone(),

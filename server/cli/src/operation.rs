@@ -10,7 +10,7 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::Failure;
 use crate::show::listing::{Item as _, show};
-pub(crate) use output::{node_progress, requester, state};
+pub use output::{node_progress, requester, state};
 pub(crate) use wait::{finish, follow, require_success, watch};
 
 /// Subcommands of `muster operation`.
@@ -78,7 +78,7 @@ async fn get(id: &str, session: &Session) -> Result<Operation, Failure> {
 }
 
 /// Returns the operations of `cluster`, or of all clusters if it is empty, oldest first.
-pub(crate) async fn list(cluster: &str, session: &Session) -> Result<Vec<Operation>, Failure> {
+pub async fn list(cluster: &str, session: &Session) -> Result<Vec<Operation>, Failure> {
     let request = ListOperationsRequest { cluster: cluster.to_owned(), ..ListOperationsRequest::default() };
     session.list(&request).await
 }

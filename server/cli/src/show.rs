@@ -1,14 +1,14 @@
 //! The formatting that all resource kinds share. JSON and YAML output serializes the API
 //! messages directly instead.
 
-pub(crate) mod condition;
+pub mod condition;
 pub(crate) mod event;
 mod fields;
 pub(crate) mod listing;
 
 pub(super) use event::render_description;
 pub(super) use fields::Fields;
-pub(super) use muster_health::show::{
+pub use muster_health::show::{
     cluster_name, endpoint, find_condition, first_names, in_maintenance, is_failing, is_healthy, is_rolling_out,
     is_upgrade, label, phase_reason, rollout_participle, running_rollout, step,
 };
@@ -40,7 +40,7 @@ impl Columns {
 }
 
 /// Returns the cluster's spec, ignoring fields that this version of the CLI does not recognize.
-pub(crate) fn spec(cluster: &Cluster) -> ClusterSpec {
+pub fn spec(cluster: &Cluster) -> ClusterSpec {
     cluster.spec.as_ref().map(|spec| spec.read()).unwrap_or_default()
 }
 

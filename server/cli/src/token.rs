@@ -2,7 +2,7 @@
 //! only the hash of the public key.
 
 pub(crate) mod args;
-pub(crate) mod output;
+pub mod output;
 
 use muster_model::{Admission, names::check_subdomain};
 use muster_proto::admin::v1::{Cluster, CreateTokenRequest, RenewTokenRequest, RevokeTokenRequest, Token};
@@ -80,10 +80,7 @@ async fn create(
 ///
 /// # Errors
 /// Fails if the server rejects the request or no server is reachable.
-pub(crate) async fn create_token(
-    session: &Session,
-    request: CreateTokenRequest,
-) -> Result<(MusterToken, Token), Failure> {
+pub async fn create_token(session: &Session, request: CreateTokenRequest) -> Result<(MusterToken, Token), Failure> {
     let token = MusterToken::generate()?;
     let (id, key_sha256) = (token.id().to_owned(), token.key_sha256().to_vec());
     let request = CreateTokenRequest { request_id: request_id(), id, key_sha256, ..request };
@@ -92,7 +89,7 @@ pub(crate) async fn create_token(
 }
 
 /// Returns a note if machines that use this token will still need approval.
-pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> {
+pub fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> {
     // Depending on the pool's admission mode, a token may only queue its machine for approval. A
     // node-bound token admits a worker wherever an unbound token would.
     let spec = show::spec(cluster);

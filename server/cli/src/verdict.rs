@@ -1,9 +1,9 @@
 //! Fetches the verdict on a fleet's health, which a server computes.
 
-pub(crate) use muster_health::{Outage, disconnected_reason};
-pub(crate) use muster_proto::MachineState;
+pub use muster_health::{Outage, disconnected_reason};
+pub use muster_proto::MachineState;
 use muster_proto::admin::v1::{GetStatusRequest, Status};
-pub(crate) use muster_proto::admin::v1::{
+pub use muster_proto::admin::v1::{
     Problem, Verdict,
     problem::{Kind, Severity},
 };
@@ -33,7 +33,7 @@ pub(crate) async fn fetch(session: &Session) -> Result<(Status, Verdict), Failur
 
 /// Escapes a verdict's text for the terminal. Also resets the enum values that this version does not
 /// know, because they cannot be serialized to JSON.
-pub(crate) fn printable(mut verdict: Verdict) -> Verdict {
+pub fn printable(mut verdict: Verdict) -> Verdict {
     verdict.sentence = plain(&verdict.sentence);
     for problem in &mut verdict.problems {
         (problem.kind, problem.severity) = (i32::from(problem.kind()), i32::from(problem.severity()));

@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use http::Extensions;
-use muster_cli::dashboard::{CodeVerifier, SingleSignOn};
+use muster_dashboard::{CodeVerifier, SingleSignOn};
 use muster_trust::Peer;
 
 use super::{DashboardSessions, remote_address};

@@ -4,7 +4,7 @@
 use std::io::{IsTerminal as _, stdin, stdout};
 use std::time::Duration;
 
-use muster_cli::dashboard::DemoPages;
+use muster_dashboard::DemoPages;
 use rustix::{process::getpgrp, termios::tcgetpgrp};
 
 /// How long the demo waits for its dashboard to be opened.

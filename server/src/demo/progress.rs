@@ -14,7 +14,7 @@ use muster_proto::enrolment::v1::Phase;
 use tokio::time::timeout;
 
 use muster_cli::client::{RetryPolicy, Session, Update, Watch};
-use muster_cli::dashboard::DemoPages;
+use muster_dashboard::DemoPages;
 
 use super::timeout_failure;
 

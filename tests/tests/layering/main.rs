@@ -45,8 +45,8 @@ const COMPONENTS: &[(&str, &str)] = &[
     ("cli", "audit backup backup_store kubeadm pki suggestion"),
     // Server logic. `kubernetes`: inspects a cluster before importing it.
     ("api", "backup clock kubeadm kubernetes store features peers pki releases sessions sign_in telemetry web"),
-    // Above `api`: makes in-process calls on behalf of the signed-in user. `cli`: shares the CLI's
-    // pages.
+    // Above `api`: makes in-process calls on behalf of the signed-in user, through the session
+    // of the `cli`.
     ("dashboard", "api cli features sign_in telemetry web"),
     // Same layer as `api`: HTTP endpoints for unmodified kubeadm and for network boot.
     ("discovery", "kubeadm features pki telemetry web"),
@@ -117,6 +117,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("proto/", "the contracts themselves"),
     ("server/src/app/listeners.rs", "puts tonic's services on listeners"),
     ("server/cli/src/", "a client of admin/v1 that shows its messages"),
+    ("server/dashboard/src/", "the same, in a browser"),
     ("server/health/src/", "finds problems in the messages of admin/v1"),
     ("server/src/server_join", "a client of enrolment/v1"),
     ("server/src/demo", "a client of admin/v1, like the command line"),

@@ -30,7 +30,7 @@ fn end_s(certificate: &CertificateExpiry) -> i64 {
 
 /// Formats the earliest expiry date of the cluster's control-plane certificates and CAs, as in
 /// `certificates until 2027-12-26`. Returns `None` if no node has reported an expiry date.
-pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
+pub fn certificates_until(cluster: &Cluster) -> Option<String> {
     let planes = cluster.control_plane_certificates.iter();
     let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.cas));
     let first = Timestamp::from_second(all.map(end_s).min()?).ok()?;
@@ -39,7 +39,7 @@ pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
 
 /// Returns table rows that show which certificates expire first on each control-plane node. The
 /// columns are node, certificate, expiry time and renewal status.
-pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
+pub fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
     let mut rows = Vec::new();
     for plane in &cluster.control_plane_certificates {
         let mut row = |first: &CertificateExpiry, renewal: String| {
@@ -73,7 +73,7 @@ pub(crate) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
 
 /// Returns a row for each certificate that a machine has reported. The names are untrusted text
 /// from the machine.
-pub(crate) fn certificate_rows(node: &Node) -> Vec<Row> {
+pub fn certificate_rows(node: &Node) -> Vec<Row> {
     let row = |certificate: &CertificateValidity| {
         let seconds = i64::try_from(certificate.ends_ms / 1000).unwrap_or(i64::MAX);
         let end = format_timestamp(Some(&muster_proto::Timestamp { seconds, nanos: 0 }));

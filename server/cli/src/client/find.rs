@@ -93,7 +93,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails unless exactly one cluster matches.
-    pub(crate) async fn cluster(&self, text: &str) -> Result<Cluster, Failure> {
+    pub async fn cluster(&self, text: &str) -> Result<Cluster, Failure> {
         let text = text.strip_prefix("cluster/").unwrap_or(text);
         select_unique("cluster", text, self.clusters(text).await?, |cluster| (&cluster.id, name_of(cluster)))
     }
@@ -102,7 +102,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails if no cluster matches, or if several exist and none is named.
-    pub(crate) async fn chosen_cluster(&self, named: Option<&str>) -> Result<Cluster, Failure> {
+    pub async fn chosen_cluster(&self, named: Option<&str>) -> Result<Cluster, Failure> {
         if let Some(named) = named {
             return self.cluster(named).await;
         }

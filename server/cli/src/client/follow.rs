@@ -28,7 +28,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails if the stream breaks or `each` fails.
-    pub(crate) async fn read<T>(
+    pub async fn read<T>(
         &self,
         mut stream: Streaming<T>,
         each: &mut impl FnMut(T) -> Result<ControlFlow<()>, Failure>,

@@ -22,7 +22,7 @@ use crate::exit::{Exit, Failure};
 ///
 /// # Errors
 /// Fails if the certificate has expired. The error explains how to get a new one.
-pub(crate) fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Failure> {
+pub fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Failure> {
     // An unreadable certificate is reported later, when it is needed.
     let Ok(peer) = context.user() else { return Ok(()) };
     let end = expiry_of(&peer);

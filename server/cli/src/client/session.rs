@@ -136,7 +136,7 @@ impl Session {
     }
 
     /// Returns the metadata of the last response.
-    pub(crate) fn last_response_metadata(&self) -> ResponseMetadata {
+    pub fn last_response_metadata(&self) -> ResponseMetadata {
         self.response_metadata.borrow().clone()
     }
 
@@ -171,7 +171,7 @@ impl Session {
     }
 
     /// Returns the current server's URL as stored in contexts, without the trailing slash.
-    pub(crate) fn url(&self) -> String {
+    pub fn url(&self) -> String {
         self.server().trim_end_matches('/').to_owned()
     }
 
@@ -200,10 +200,7 @@ impl Session {
     ///
     /// # Errors
     /// Returns the last server's error, or the reasons why no server could be reached.
-    pub(crate) async fn call_slow<T>(
-        &self,
-        call: impl AsyncFn(Client) -> Result<Response<T>, Status>,
-    ) -> Result<T, Failure> {
+    pub async fn call_slow<T>(&self, call: impl AsyncFn(Client) -> Result<Response<T>, Status>) -> Result<T, Failure> {
         self.call_within(self.response_timeout().max(INSPECTION_TIMEOUT), call).await
     }
 

@@ -67,12 +67,12 @@ impl Watch {
     }
 
     /// Makes `session` try other servers before the one that this watch last connected to.
-    pub(crate) fn avoid_last_server(&self, session: &Session) {
+    pub fn avoid_last_server(&self, session: &Session) {
         session.avoid(&self.server);
     }
 
     /// Returns the next update without retrying. After an error, the next call reopens the stream.
-    pub(crate) async fn try_next(&mut self, session: &Session) -> Result<Update, Failure> {
+    pub async fn try_next(&mut self, session: &Session) -> Result<Update, Failure> {
         loop {
             if self.is_synced {
                 let removed_id = self.unlisted.pop_first();

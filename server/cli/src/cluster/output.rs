@@ -28,7 +28,7 @@ pub(crate) fn running_version(cluster: &Cluster) -> &str {
 
 /// Formats the cluster's running Kubernetes version for a heading. Falls back to the desired
 /// version, labelled as such, if the running version is unknown.
-pub(crate) fn heading_version(cluster: &Cluster) -> String {
+pub fn heading_version(cluster: &Cluster) -> String {
     match cluster.running_version.as_str() {
         "" => format!("{} (desired)", spec(cluster).kubernetes.version),
         running => running.to_owned(),
@@ -36,7 +36,7 @@ pub(crate) fn heading_version(cluster: &Cluster) -> String {
 }
 
 /// Formats the running version, followed by the desired one if that differs.
-pub(crate) fn versions(cluster: &Cluster, desired: &str) -> String {
+pub fn versions(cluster: &Cluster, desired: &str) -> String {
     match cluster.running_version.as_str() {
         running if running == desired => desired.to_owned(),
         "" => format!("none reported (desired: {desired})"),

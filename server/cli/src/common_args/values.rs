@@ -12,10 +12,10 @@ const DURATION_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
 
 /// Parses a duration in kubectl and kubeadm syntax: `30s`, `5m`, `1h30m`, `7d`, `500ms`.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    match humantime::parse_duration(text) {
-        Ok(Duration::ZERO) | Err(_) => Err("expected a duration such as 30s, 5m, 1h30m or 7d".to_owned()),
-        Ok(duration) if duration > DURATION_MAX => Err("the duration exceeds 10 years".to_owned()),
-        Ok(duration) => Ok(duration),
+    match muster_model::duration::parse(text) {
+        Some(Duration::ZERO) | None => Err("expected a duration such as 30s, 5m, 1h30m or 7d".to_owned()),
+        Some(duration) if duration > DURATION_MAX => Err("the duration exceeds 10 years".to_owned()),
+        Some(duration) => Ok(duration),
     }
 }
 
@@ -23,7 +23,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
 /// [`duration`], it accepts 0.
 pub(crate) fn seconds(text: &str) -> Result<u32, String> {
     // Round up, because 0 often means "no limit".
-    let of_duration = || u32::try_from(humantime::parse_duration(text).ok()?.as_nanos().div_ceil(1_000_000_000)).ok();
+    let of_duration = || u32::try_from(muster_model::duration::parse(text)?.as_nanos().div_ceil(1_000_000_000)).ok();
     let seconds = text.parse().ok().or_else(of_duration);
     seconds.ok_or_else(|| "expected 0 or more seconds, or a duration such as 5m; omit it for the default".to_owned())
 }
@@ -40,7 +40,7 @@ pub enum Since {
 impl Since {
     /// Parses a duration, date or time. A value without an offset is in UTC, like all times that
     /// Muster prints.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let in_utc = || Some(text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp());
         match text.parse().ok().or_else(in_utc) {
             Some(at) => Ok(Self::At(at)),

@@ -1,13 +1,13 @@
 //! Human-readable times: kubectl-style ages and UTC timestamps.
 
 use jiff::Timestamp;
-pub(crate) use muster_health::show::span;
+pub use muster_health::show::span;
 
 /// Placeholder for an unknown time.
 const UNKNOWN: &str = "<unknown>";
 
 /// Formats the time elapsed since `at`. A future time, caused by clock skew, yields `0s`.
-pub(crate) fn age(at: Option<&muster_proto::Timestamp>, now: Timestamp) -> String {
+pub fn age(at: Option<&muster_proto::Timestamp>, now: Timestamp) -> String {
     match at {
         Some(at) => age_since(at.seconds, now),
         None => UNKNOWN.to_owned(),
@@ -15,17 +15,17 @@ pub(crate) fn age(at: Option<&muster_proto::Timestamp>, now: Timestamp) -> Strin
 }
 
 /// Formats the time elapsed since a Unix timestamp in seconds.
-pub(crate) fn age_since(unix_s: i64, now: Timestamp) -> String {
+pub fn age_since(unix_s: i64, now: Timestamp) -> String {
     span(now.as_second().saturating_sub(unix_s).try_into().unwrap_or(0))
 }
 
 /// Converts Unix milliseconds to a timestamp with a precision of seconds.
-pub(crate) fn timestamp(unix_ms: u64) -> muster_proto::Timestamp {
+pub fn timestamp(unix_ms: u64) -> muster_proto::Timestamp {
     muster_proto::Timestamp { seconds: i64::try_from(unix_ms / 1000).unwrap_or(i64::MAX), nanos: 0 }
 }
 
 /// Formats a time as RFC 3339 in UTC, with second precision.
-pub(crate) fn format_timestamp(at: Option<&muster_proto::Timestamp>) -> String {
+pub fn format_timestamp(at: Option<&muster_proto::Timestamp>) -> String {
     match at.and_then(|at| Timestamp::from_second(at.seconds).ok()) {
         Some(at) => at.to_string(),
         None => UNKNOWN.to_owned(),
@@ -33,7 +33,7 @@ pub(crate) fn format_timestamp(at: Option<&muster_proto::Timestamp>) -> String {
 }
 
 /// Formats the time left until `at`, or returns "expired".
-pub(crate) fn time_left(at: &muster_proto::Timestamp, now: Timestamp) -> String {
+pub fn time_left(at: &muster_proto::Timestamp, now: Timestamp) -> String {
     match u64::try_from(at.seconds.saturating_sub(now.as_second())) {
         Ok(left) if left > 0 => span(left),
         _ => "expired".to_owned(),

@@ -8,7 +8,7 @@ use crate::environment::Environment;
 
 /// The metadata of one response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ResponseMetadata {
+pub struct ResponseMetadata {
     /// The URLs of the voting servers. Empty if the response did not list them, or if the response
     /// may be stale.
     pub(crate) servers: Vec<String>,
@@ -24,7 +24,7 @@ pub(crate) struct ResponseMetadata {
 ///
 /// # Errors
 /// Fails if the configuration file cannot be edited. The context is then unchanged.
-pub(crate) fn learn(
+pub fn learn(
     globals: &Globals,
     environment: &Environment,
     metadata: &ResponseMetadata,
@@ -45,7 +45,7 @@ pub(crate) fn learn(
 ///
 /// # Errors
 /// Fails if the file cannot be edited.
-pub(crate) fn save_root_pin(globals: &Globals, environment: &Environment, pin: &str) -> Result<(), EditError> {
+pub fn save_root_pin(globals: &Globals, environment: &Environment, pin: &str) -> Result<(), EditError> {
     edit_current(globals, environment, |context| pin.clone_into(&mut context.ca_hash)).map(drop)
 }
 

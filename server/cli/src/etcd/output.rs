@@ -28,7 +28,7 @@ pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
 }
 
 /// Explains why the member list may be stale, or returns `None` if it is current.
-pub(crate) fn etcd_problem(etcd: &Etcd) -> Option<String> {
+pub fn etcd_problem(etcd: &Etcd) -> Option<String> {
     if etcd.problem.is_empty() {
         return None;
     }

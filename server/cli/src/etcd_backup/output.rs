@@ -45,7 +45,7 @@ fn servers(snapshot: &EtcdSnapshot) -> String {
 
 /// Summarizes a cluster's etcd snapshots, as in `12m ago by cp1, on servers 1,2,3; 25 kept`. Also
 /// reports any problem that prevents new snapshots.
-pub(crate) fn snapshot_summary(cluster: &Cluster, now: Timestamp) -> String {
+pub fn snapshot_summary(cluster: &Cluster, now: Timestamp) -> String {
     let Some(all) = &cluster.snapshots else { return String::new() };
     let newest = match all.items.iter().rfind(|snapshot| !snapshot.servers.is_empty() && !snapshot.suspect) {
         Some(it) => {

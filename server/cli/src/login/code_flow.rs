@@ -20,13 +20,17 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 
 /// How long a person has to sign in at the issuer.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(10 * 60);
+pub const TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// The secret of one sign-in, from which its code challenge and its state are derived.
 pub struct CodeVerifier(pub String);
 
 impl CodeVerifier {
-    pub(crate) fn generate() -> Result<Self, Failure> {
+    /// Generates a random verifier.
+    ///
+    /// # Errors
+    /// Fails if the system has no randomness.
+    pub fn generate() -> Result<Self, Failure> {
         let mut bytes = [0; 32];
         aws_lc_rs::rand::fill(&mut bytes)
             .map_err(|_| Failure::new(Exit::Failed, "the system's random number generator failed"))?;
@@ -47,8 +51,9 @@ impl CodeVerifier {
 /// The parameters of the issuer's redirect (RFC 6749, section 4.1.2).
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Redirected {
-    pub(crate) state: String,
+pub struct Redirected {
+    /// The value that ties the response to its request (RFC 6749, 4.1.1).
+    pub state: String,
     code: Option<String>,
     error: String,
     error_description: Option<String>,
@@ -56,7 +61,7 @@ pub(crate) struct Redirected {
 
 impl Redirected {
     /// Returns the authorisation code, or the issuer's refusal.
-    pub(crate) fn into_code(self) -> Result<String, Failure> {
+    pub fn into_code(self) -> Result<String, Failure> {
         let why = self.error_description.unwrap_or(self.error);
         self.code
             .ok_or_else(|| Failure::new(Exit::NotAllowed, format!("the issuer refused the sign-in: {}", plain(&why))))

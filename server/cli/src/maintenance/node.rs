@@ -71,7 +71,7 @@ pub(crate) async fn run(
 }
 
 /// Returns the findings that a user should know before `node` or its kubelet restarts.
-pub(crate) fn warnings(node: &Node) -> impl Iterator<Item = String> {
+pub fn warnings(node: &Node) -> impl Iterator<Item = String> {
     let findings = node.preflight.iter().flat_map(|report| &report.findings);
     findings
         .filter(|it| it.check != muster_model::maintenance::drain::REBOOT_REQUIRED)
@@ -79,7 +79,7 @@ pub(crate) fn warnings(node: &Node) -> impl Iterator<Item = String> {
 }
 
 /// Checks whether `action` includes `node` when it is requested for a whole pool.
-pub(crate) fn applies_to(action: Action, node: &Node) -> bool {
+pub fn applies_to(action: Action, node: &Node) -> bool {
     match action {
         Action::Uncordon => step(node) != Step::Idle,
         _ => matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady),

@@ -13,7 +13,7 @@ use crate::show::{Fields, is_upgrade, running_rollout};
 const HIGHLY_AVAILABLE_MIN: u32 = 3;
 
 /// Formats an estimated duration, rounded up to whole minutes if it is longer than one.
-pub(crate) fn about(seconds: u32) -> String {
+pub fn about(seconds: u32) -> String {
     span(u64::from(if seconds > 60 { seconds.next_multiple_of(60) } else { seconds }))
 }
 
@@ -74,7 +74,7 @@ fn rollout_summary(rollout: &Rollout) -> String {
 
 /// Formats the progress of a cluster's rollout, followed by one line for each reason that a
 /// rollout, reboot or drain is waiting.
-pub(crate) fn maintenance_lines(cluster: &Cluster) -> Vec<String> {
+pub fn maintenance_lines(cluster: &Cluster) -> Vec<String> {
     let waits = cluster.maintenance.iter().flat_map(|maintenance| &maintenance.waits).cloned();
     running_rollout(cluster).map(rollout_progress).into_iter().chain(waits).collect()
 }
@@ -85,7 +85,7 @@ pub(crate) fn node_names<'a>(nodes: impl ExactSizeIterator<Item = &'a Node>) -> 
 }
 
 /// Returns a warning if the cluster's API is unavailable while `node` is down.
-pub(crate) fn api_outage(cluster: &Cluster, node: &Node) -> Option<String> {
+pub fn api_outage(cluster: &Cluster, node: &Node) -> Option<String> {
     let name = plain(&node.name);
     let why = if node.role != Role::ControlPlane.word() {
         return None;

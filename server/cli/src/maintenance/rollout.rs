@@ -15,7 +15,7 @@ use crate::maintenance::output::rollout_plan;
 use crate::{operation, show};
 
 /// The types of the operations that are rollouts.
-pub(crate) const TYPES: &[&str] = &["upgrade", "configuration-change", "ca-rotation"];
+pub const TYPES: &[&str] = &["upgrade", "configuration-change", "ca-rotation"];
 /// The maximum size in bytes of a file that lists the files of releases.
 const FILES_BYTES_MAX: u64 = 4 << 20;
 
@@ -104,12 +104,7 @@ fn read_files(path: &Path, console: &mut Console) -> Result<Files, Failure> {
 ///
 /// `via` lists the intermediate versions. If it is empty, the latest patch release of each
 /// intermediate minor version is taken from `files` (the `--files` option).
-pub(crate) fn releases(
-    from: &str,
-    via: &[String],
-    to: &str,
-    files: Option<&Files>,
-) -> Result<Vec<UpgradeRelease>, Failure> {
+pub fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Result<Vec<UpgradeRelease>, Failure> {
     let minor = |version: &str| VersionNumbers::of(version).map(|numbers| numbers.minor);
     let mut versions: Vec<String> = via.iter().map(|version| with_v_prefix(version)).collect();
     if let (Some(files), Some(from), Some(to), true) = (files, minor(from), minor(to), via.is_empty()) {
@@ -130,7 +125,7 @@ pub(crate) fn releases(
 }
 
 /// Has a server inspect the cluster and plan the upgrade.
-pub(crate) async fn plan(request: &UpgradeClusterRequest, session: &Session) -> Result<RolloutPlan, Failure> {
+pub async fn plan(request: &UpgradeClusterRequest, session: &Session) -> Result<RolloutPlan, Failure> {
     let responses = session.call_slow(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;
     let plan = first_message(responses).await?;
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server ended the call without sending an upgrade plan"))

@@ -93,7 +93,7 @@ pub(super) async fn approve_each(
 }
 
 /// Approves machines in batches. Returns, for each request, the approved node or the refusal.
-pub(crate) async fn approve_all(
+pub async fn approve_all(
     session: &Session,
     approvals: &[ApproveNodeRequest],
 ) -> Result<Vec<Result<Node, String>>, Failure> {

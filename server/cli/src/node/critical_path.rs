@@ -14,16 +14,19 @@ const NAMED_PERCENT_MIN: u64 = 2;
 
 /// A part of the critical path: one node in one phase, between two times in Unix milliseconds.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Segment {
-    pub(crate) node: String,
+pub struct Segment {
+    /// The name of the node.
+    pub node: String,
     pub(crate) phase: Phase,
-    pub(crate) from: u64,
-    pub(crate) to: u64,
+    /// The start.
+    pub from: u64,
+    /// The end.
+    pub to: u64,
 }
 
 /// The segments of a critical path, in order and without gaps. Never empty.
 #[derive(Debug)]
-pub(crate) struct CriticalPath(pub(crate) Vec<Segment>);
+pub struct CriticalPath(pub Vec<Segment>);
 
 /// Returns a node's phases until it first became Ready, or `None` if it never did.
 fn join_phases(node: &Node) -> Option<&[PhaseTime]> {
@@ -42,7 +45,7 @@ const fn awaited(phase: Phase) -> &'static [Phase] {
 impl CriticalPath {
     /// Follows the waits of the last node to become Ready back to the nodes that caused them. The path
     /// begins with a node's approval. Returns `None` if no node has joined.
-    pub(crate) fn find<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Option<Self> {
+    pub fn find<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Option<Self> {
         let joins: Vec<(&Node, &[PhaseTime])> =
             nodes.into_iter().filter_map(|it| Some((it, join_phases(it)?))).collect();
         let (mut node, mut phases) = *joins.iter().max_by_key(|(_, phases)| phases.last().map(|it| it.left_unix_ms))?;

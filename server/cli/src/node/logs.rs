@@ -6,10 +6,7 @@ use crate::client::Session;
 use crate::exit::Failure;
 
 /// Opens the log of a unit on a machine, or the output of its jobs if `request` names no unit.
-pub(crate) async fn open_log(
-    request: ReadUnitLogRequest,
-    session: &Session,
-) -> Result<tonic::Streaming<LogLine>, Failure> {
+pub async fn open_log(request: ReadUnitLogRequest, session: &Session) -> Result<tonic::Streaming<LogLine>, Failure> {
     if !request.unit.is_empty() {
         return session.call(async |client| client.nodes().read_unit_log(request.clone()).await).await;
     }

@@ -89,7 +89,7 @@ fn cells(node: &Node, now: Timestamp) -> [String; 22] {
 }
 
 /// Formats the numbers of a machine's pending updates, such as `12 (3 security)`.
-pub(crate) fn updates(report: &Preflight) -> Option<String> {
+pub fn updates(report: &Preflight) -> Option<String> {
     let count = |updates: OsUpdates| report.pending_updates.get(updates.word());
     let security = count(OsUpdates::Security).filter(|count| **count > 0).map(|count| format!(" ({count} security)"));
     Some(format!("{}{}", count(OsUpdates::All)?, security.unwrap_or_default()))
@@ -114,14 +114,14 @@ fn generation(node: &Node) -> String {
 }
 
 /// Returns the machine's reported host name if it differs from the node's name.
-pub(crate) fn other_host_name(node: &Node) -> String {
+pub fn other_host_name(node: &Node) -> String {
     let host = node.facts.as_ref().map(|facts| &facts.hostname);
     host.filter(|host| !node.name.is_empty() && **host != node.name).map(|host| plain(host)).unwrap_or_default()
 }
 
 /// Formats a node's phase for display, such as `Ready`, `Ready (simulated)` or `Disconnected (was
 /// Ready)`.
-pub(crate) fn shown_phase(node: &Node) -> String {
+pub fn shown_phase(node: &Node) -> String {
     if node.disconnected.is_some() {
         // The Node of a machine that is off becomes NotReady.
         let was_ready = node.health_problem() == muster_proto::admin::v1::node::HealthProblem::NotReady;

@@ -15,25 +15,27 @@ pub(crate) type Fingerprints = BTreeMap<String, Pin>;
 
 /// A pending machine that is a former worker or is listed in a cluster file, with the node name
 /// that it would get.
-pub(crate) struct RecognisedMachine<'a> {
-    pub(crate) machine: &'a Node,
-    pub(crate) name: &'a str,
+pub struct RecognisedMachine<'a> {
+    /// The pending machine.
+    pub machine: &'a Node,
+    /// The name under which it is known.
+    pub name: &'a str,
     /// Whether the machine is a former worker that is enrolling again and takes over its previous
     /// node record.
-    pub(crate) replaces: bool,
+    pub replaces: bool,
     /// How the machine differs from its cluster file entry or from the node that it replaces. Empty
     /// if it matches.
     pub(crate) differs: String,
     /// A description of what proves the machine's identity, or `None` if it is identified only by
     /// self-reported facts.
-    pub(crate) proof: Option<&'static str>,
+    pub proof: Option<&'static str>,
     /// The reason why this machine is skipped during bulk approval, if it is.
-    pub(crate) excluded: Option<String>,
+    pub excluded: Option<String>,
 }
 
 /// Returns the pending machines that are former workers or are listed in a cluster file, sorted by
 /// cluster and name.
-pub(crate) fn recognised_machines<'a>(
+pub fn recognised_machines<'a>(
     nodes: impl Iterator<Item = &'a Node> + Clone,
     specs: &[ClusterSpec],
     fingerprints: Option<&Fingerprints>,
@@ -120,7 +122,7 @@ impl RecognisedMachine<'_> {
 
     /// Returns the remarks shown for this machine before bulk approval: why it is skipped, and any
     /// unexpected facts that it reports.
-    pub(crate) fn remarks(&self) -> String {
+    pub fn remarks(&self) -> String {
         let excluded = self.excluded.as_ref().map(|why| format!("SKIPPED: {why}"));
         let differs = Some(self.differs.clone()).filter(|differs| !differs.is_empty());
         excluded.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
@@ -128,7 +130,7 @@ impl RecognisedMachine<'_> {
 
     /// Builds the request that approves this machine. The server rejects the request if the
     /// machine's key or reported facts have changed since they were fetched.
-    pub(crate) fn approval(&self) -> ApproveNodeRequest {
+    pub fn approval(&self) -> ApproveNodeRequest {
         let Self { machine, name, replaces, .. } = self;
         ApproveNodeRequest {
             cluster: machine.cluster.clone(),

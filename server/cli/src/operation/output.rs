@@ -10,7 +10,7 @@ use crate::show::{Columns, Fields};
 const COLUMNS: Columns = Columns { all: "ID CLUSTER KIND NODES STATE AGE REQUESTER MESSAGE", narrow: 7 };
 
 /// Returns `Running`, `Stopped` or the operation's outcome.
-pub(crate) fn state(operation: &Operation) -> &'static str {
+pub fn state(operation: &Operation) -> &'static str {
     match (operation.done, operation.stopped.is_empty()) {
         (true, _) => operation.outcome().as_str_name(),
         (false, true) => "Running",
@@ -19,12 +19,12 @@ pub(crate) fn state(operation: &Operation) -> &'static str {
 }
 
 /// Returns who started the operation.
-pub(crate) fn requester(operation: &Operation) -> String {
+pub fn requester(operation: &Operation) -> String {
     if operation.requester.is_empty() { "(Muster)".to_owned() } else { operation.requester.clone() }
 }
 
 /// Formats the nodes that an operation acts on: `all`, the only node's name, or `3/8` if 3 have succeeded.
-pub(crate) fn node_progress(it: &Operation) -> String {
+pub fn node_progress(it: &Operation) -> String {
     let done = it.targets.iter().filter(|target| target.outcome() == Outcome::Succeeded).count();
     match &it.targets[..] {
         [] => "all".to_owned(),

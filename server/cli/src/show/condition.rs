@@ -13,7 +13,7 @@ pub(crate) fn condition_summary(condition: &Condition) -> String {
 
 /// Summarizes a cluster's conditions as `Healthy`, or as the first unhealthy condition, such as
 /// `EtcdQuorum=False`. Returns an empty string if there are no conditions yet.
-pub(crate) fn health(cluster: &Cluster) -> String {
+pub fn health(cluster: &Cluster) -> String {
     let unhealthy = cluster.conditions.iter().filter(|it| !is_healthy(it));
     match unhealthy.min_by_key(|it| (is_rolling_out(it), !is_failing(it))) {
         Some(first) => plain(&format!("{}={}", first.r#type, first.status().as_str_name())),

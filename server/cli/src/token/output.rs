@@ -14,7 +14,7 @@ const COLUMNS: Columns =
 
 /// Formats the remaining and initial number of uses. Returns an empty string for a token without a
 /// use limit.
-pub(crate) fn uses(token: &Token) -> String {
+pub fn uses(token: &Token) -> String {
     if token.uses == 0 { String::new() } else { format!("{}/{}", token.uses_left, token.uses) }
 }
 

@@ -4,7 +4,7 @@
 //!
 //! The estimate excludes kernel socket buffers and malicious users or servers.
 
-use muster_cli::dashboard::SIGN_IN_BYTES_MAX;
+use muster_dashboard::SIGN_IN_BYTES_MAX;
 use muster_state::limits::STATE_BYTES_MAX;
 
 use super::{
