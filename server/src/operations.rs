@@ -1,4 +1,4 @@
 //! Operations: long-running work of any kind, with its progress and its outcome.
 
 pub(crate) mod api;
-pub(crate) mod wire;
+pub mod wire;

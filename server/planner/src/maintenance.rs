@@ -6,6 +6,7 @@
 pub mod canary;
 mod commands;
 pub mod dns;
+pub mod holders;
 mod observe;
 pub mod passes;
 mod scheduler;
@@ -17,6 +18,7 @@ mod view;
 use muster_model::enums::Reboot;
 use muster_state::{
     State,
+    maintenance::SLOW_MS,
     record::{Cluster, Node},
 };
 
@@ -26,7 +28,7 @@ pub use sync::node_sync;
 use sync::{FAST_POLL_INTERVAL_MS, retry_at_ms};
 pub use view::{
     Activity, Agent, DnsView, Etcd, Exemption, Health, Move, NodeView, Plan, PoolView, Recovery, RolloutView, Task,
-    TaskOrigin, UpdateResult, View, Wait,
+    TaskOrigin, UpdateResult, View, Wait, Work,
 };
 
 /// The number of consecutive failed etcd snapshots after which a user must intervene.
@@ -41,6 +43,8 @@ pub struct MaintenancePlan<'a> {
     /// The planner's output. Requests to drain Nodes or inspect the cluster are included only if
     /// they are due now.
     pub plan: Plan,
+    /// Work of which each waits for the next, and the last for the first. Empty if there is no such cycle.
+    pub deadlock: Vec<Work>,
 }
 
 impl MaintenancePlan<'_> {
@@ -52,7 +56,7 @@ impl MaintenancePlan<'_> {
             snapshots.failures >= SNAPSHOT_FAILURES_MAX && snapshots.requested_ms >= cluster.maintenance.stage_ms();
         let stops = |wait: &Wait| {
             matches!(wait, Wait::Failed(_) | Wait::PublicationFailed | Wait::EtcdTooOld | Wait::NodeAhead)
-                || matches!(wait, Wait::LeftBehind(_))
+                || matches!(wait, Wait::LeftBehind(_) | Wait::Deadlock)
                 || (*wait == Wait::Snapshot && snapshots_fail && snapshots.pending.is_none())
         };
         self.plan.waits.iter().copied().find(stops)
@@ -93,7 +97,15 @@ pub fn plan<'a>(state: &'a State, cluster: &'a Cluster, now_ms: u64) -> Option<M
         plan.key_check = plan.key_check.or_else(|| nodes.iter().position(|node| node.id == restored.id));
     }
     sync::time_requests(state, cluster, &mut plan, now_ms);
-    Some(MaintenancePlan { nodes, view, plan })
+    let mut planned = MaintenancePlan { nodes, view, plan, deadlock: Vec::new() };
+    // Reports lag behind moves, so a cycle counts only once nothing has moved for a while.
+    if planned.plan.moves.is_empty() && now_ms.saturating_sub(cluster.maintenance.moved_ms) >= SLOW_MS {
+        planned.deadlock = holders::Holders::new(state, cluster, &planned, now_ms).deadlock();
+    }
+    if !planned.deadlock.is_empty() {
+        planned.plan.waits.insert(0, Wait::Deadlock);
+    }
+    Some(planned)
 }
 
 /// Checks whether a plan could have any content. It is cheap for an idle cluster.

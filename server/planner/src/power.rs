@@ -100,7 +100,7 @@ fn timeout(state: &State, task: Task<'_>, now_ms: u64) -> Option<Message> {
 fn batch_progress(Task { operation, work, .. }: Task<'_>) -> Evidence {
     let size = work.provision.as_ref().map_or(1, |provision| provision.batch_size as usize);
     let failed = operation.targets.values().filter(|target| matches!(target.outcome, Some(Outcome::Failed(_)))).count();
-    let steps = operation.machines.values().filter_map(|other| other.steps.first());
+    let steps = operation.machines().filter_map(|(_, other)| other.steps.first());
     let booting = steps.filter(|step| !matches!(step, PowerStep::AwaitSlot | PowerStep::AwaitReady)).count();
     if failed >= size {
         fail(msg::batch_has_failed())

@@ -6,8 +6,8 @@ use muster_model::condition::{
 };
 use muster_state::{
     Message, Phase, State,
-    disruption::control_planes::why_unable,
     message::msg,
+    nodes::control_planes::why_unable,
     record::{Cluster, JobKind, JobState, Node, Restore, RestoreStage},
     restore::{RestoreAction, RestoreProgress, cannot_start, cannot_stop, enter, needs_user},
 };

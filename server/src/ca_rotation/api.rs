@@ -31,22 +31,23 @@ use crate::{
 const STRANDED_MAX: usize = 5000;
 
 /// What a request means in the current pass of its cluster.
-pub(crate) struct Intent {
+pub struct Intent {
     /// The change to the unfinished rotation. `None` if a new one begins.
-    pub(crate) action: Option<RotationAction>,
-    pub(crate) keys: BTreeSet<SigningKey>,
+    pub action: Option<RotationAction>,
+    /// The keys that are rotated.
+    pub keys: BTreeSet<SigningKey>,
     algorithm: KeyAlgorithm,
     /// The first pass to apply.
     from: RotationPass,
     /// The last pass to apply.
-    pub(crate) until: RotationPass,
+    pub until: RotationPass,
     /// Whether the rotation restarts the Pods that predate the new CA.
     restarts_pods: bool,
 }
 
 impl Intent {
     /// Interprets a request, or fails if it does not fit the current pass.
-    pub(crate) fn new(cluster: &Cluster, body: &RotateClusterCaRequest) -> Result<Self, OperationError> {
+    pub fn new(cluster: &Cluster, body: &RotateClusterCaRequest) -> Result<Self, OperationError> {
         use RotationAction::{Continue, Undo};
         use RotationPass::{Distrust, Reissue, Replace, Trust};
         let refused = |problem: &str| Err(OperationError::FailedPrecondition(problem.to_owned()));

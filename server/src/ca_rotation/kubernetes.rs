@@ -39,7 +39,7 @@ const ADMINISTRATOR: Identity = Identity::Administrator("rotating the CAs");
 
 /// The Nodes whose kubelets lack a certificate from the new CA, by reason.
 #[derive(Default)]
-pub(crate) struct StrandedNodes {
+pub struct StrandedNodes {
     /// The workers that are disconnected, skipped or in other maintenance.
     pub(super) absent: Vec<String>,
     /// The Nodes without an agent.
@@ -71,7 +71,7 @@ fn into_message(interruption: impl Into<Interruption>) -> String {
 
 impl StrandedNodes {
     /// Finds the Nodes that would be cut off by the final pass `until`.
-    pub(crate) fn find(state: &State, cluster: &Cluster, names: &[String], until: RotationPass) -> Self {
+    pub fn find(state: &State, cluster: &Cluster, names: &[String], until: RotationPass) -> Self {
         let (mut found, kind) = (Self::default(), JobKind::UpdateKubeletPki);
         for name in names.iter().flat_map(|name| NodeName::parse(name)) {
             let list = match state.node_named(&cluster.id, &name).filter(|node| !node.steps.is_empty()) {
@@ -81,7 +81,7 @@ impl StrandedNodes {
                 Some(node) if (until == RotationPass::Replace || !node.has_joined()) && node.attached.is_none() => {
                     &mut found.absent
                 }
-                Some(node) if cluster.lacks_keys(node, kind) && !cluster.rotation_needs(node).contains(kind) => {
+                Some(node) if cluster.lacks_keys(node, kind) && !cluster.needs_of(node).contains(kind) => {
                     &mut found.absent
                 }
                 Some(_) => continue,
@@ -92,12 +92,12 @@ impl StrandedNodes {
     }
 
     /// Returns the names that a user must confirm.
-    pub(crate) fn into_names(self) -> Vec<String> {
+    pub fn into_names(self) -> Vec<String> {
         [self.absent, self.unmanaged].concat()
     }
 
     /// Fails with the names that a user has not confirmed.
-    pub(crate) fn check_confirmed(self, options: &RotationOptions) -> Result<(), String> {
+    pub fn check_confirmed(self, options: &RotationOptions) -> Result<(), String> {
         let mut names = self.into_names();
         names.retain(|name| !NodeName::parse(name).is_ok_and(|name| options.stranded.contains(&name)));
         if names.is_empty() {
@@ -116,7 +116,7 @@ fn names_of(rows: Vec<NodeRow>) -> Vec<String> {
 }
 
 /// Returns why [`publish`] must wait. Its evictions are disruptions, and its end begins the next pass.
-pub(crate) fn why_publication_waits(state: &State, id: &ClusterId, now_ms: u64) -> Option<String> {
+pub fn why_publication_waits(state: &State, id: &ClusterId, now_ms: u64) -> Option<String> {
     let cluster = state.clusters.get(id)?;
     let mut rules = rules(Disruption::Evict, cluster.maintenance.running()?.overrides());
     rules.find_map(|rule| state.violation(rule, cluster, None, now_ms)).map(|why| why.to_string())

@@ -124,5 +124,8 @@ fn retry(view: PlanInput<'_>, node: &Node) -> Option<PlannedAction> {
     ready.then(|| PlannedAction::propose(RetryNode { node: node.id.clone(), automatic: true }))
 }
 
+#[cfg(any(test, feature = "testing"))]
+#[allow(missing_docs, clippy::missing_panics_doc, clippy::unwrap_used, reason = "used only by tests")]
+pub mod testing;
 #[cfg(test)]
 mod tests;

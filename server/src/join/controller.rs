@@ -8,6 +8,7 @@ pub(crate) mod preflight;
 
 use muster_state::{
     command::Instruct,
+    conflict::NewWork,
     facts::Preflight,
     record::{Certificates, Cluster, Job, JobKind, Node, Role},
 };
@@ -30,7 +31,7 @@ pub(crate) const SLOT_TIMEOUT_MS: u64 = 60_000;
 
 pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
     let has_link = cluster.link.is_some();
-    if !cluster.initialised || !has_link || cluster.is_restoring() || cluster.has_changed_data() {
+    if !cluster.initialised || !has_link || !NewWork::Join.may_start(cluster, None) {
         return Vec::new();
     }
     let waiting = view.state.nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.has_name_conflict());

@@ -73,7 +73,7 @@ struct Records {
 }
 
 /// Checks whether a job has a payload.
-pub(crate) fn is_needed(job: &Job) -> bool {
+pub fn is_needed(job: &Job) -> bool {
     job.kind.is_join_call()
         || job.kind.updates_pki()
         || matches!(job.kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore | JobKind::PrepareHost)

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use http::Method;
 use kube::{Client, core::PartialObjectMeta};
-use muster_state::{ClusterId, NodeName, State, command::RecordNodeDeletion};
+use muster_state::{ClusterId, NodeName, State, command::RecordNodeDeletion, conflict::NewWork};
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -25,7 +25,8 @@ pub(super) async fn reconcile(client: &Client, store: &StateStore, id: &ClusterI
     let mut recorded = None;
     loop {
         let due = |state: &State| {
-            let names = &state.clusters.get(id).filter(|cluster| !cluster.has_changed_data())?.nodes_to_delete;
+            let names =
+                &state.clusters.get(id).filter(|cluster| NewWork::NodeSync.may_start(cluster, None))?.nodes_to_delete;
             (!names.is_empty()).then(|| names.iter().take(BATCH_MAX).cloned().collect::<Vec<_>>())
         };
         let Ok(names) = store.until_in_cluster(id, due).await else {

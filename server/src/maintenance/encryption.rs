@@ -20,7 +20,7 @@ use serde_json::Value;
 use zeroize::Zeroizing;
 
 /// The content of each file in the cluster file's `spec.files`, by its path on the nodes.
-pub(crate) type Contents = BTreeMap<String, Zeroizing<String>>;
+pub type Contents = BTreeMap<String, Zeroizing<String>>;
 
 /// The steps that a change of the encryption configuration needs.
 #[derive(Default)]
@@ -199,7 +199,7 @@ pub(crate) fn check_step(running: &[Running], generation: &Generation) -> KeyChe
 
 /// Checks the change of keys that the running rollout is about to make on `node`. Without a rollout, checks
 /// the keys that control planes get which join the restored `node`. See [`check_step`].
-pub(crate) fn check_update(state: &State, cluster: &Cluster, node: &Node) -> KeyCheck {
+pub fn check_update(state: &State, cluster: &Cluster, node: &Node) -> KeyCheck {
     match cluster.rolling_generation() {
         // Only the node's agent can decide whether its invalid configuration may be replaced.
         Some(generation) if Running::on(node).encryption.is_some() => {
@@ -213,7 +213,7 @@ pub(crate) fn check_update(state: &State, cluster: &Cluster, node: &Node) -> Key
 }
 
 /// Checks the change of keys that updating the outdated nodes would make. See [`check_step`].
-pub(crate) fn check_published(state: &State, cluster: &Cluster) -> KeyCheck {
+pub fn check_published(state: &State, cluster: &Cluster) -> KeyCheck {
     let published = &cluster.configuration.published;
     let expected = Expected::new(cluster, published);
     if !state.control_planes(&cluster.id).any(|node| expected.outdated(node, false).control_plane) {

@@ -23,15 +23,15 @@ const FIELD: &str = "spec.files";
 
 /// The generations (versions of a cluster's configuration) to roll out for a new spec.
 #[derive(Default)]
-pub(crate) struct NextGenerations {
+pub struct NextGenerations {
     /// The configuration versions to roll out, in order. Empty if all settings and files are
     /// unchanged.
-    pub(crate) generations: Vec<Generation>,
+    pub generations: Vec<Generation>,
     /// The [`ClusterSpec::content_keys`] of the existing files whose content changes.
     pub(crate) changed_files: Vec<String>,
     /// The encryption keys that the spec removes. The caller must verify that no object in etcd is
     /// still encrypted with one of them.
-    pub(crate) removed_keys: Vec<Key>,
+    pub removed_keys: Vec<Key>,
     /// Whether every control plane already runs the new settings.
     pub(crate) is_running: bool,
     /// Notes for the user.
@@ -39,7 +39,7 @@ pub(crate) struct NextGenerations {
 }
 
 /// What a cluster's nodes report, copied from the state so that planning does not hold its lock.
-pub(crate) struct Observed {
+pub struct Observed {
     api_servers: Vec<Running>,
     /// The pool and the control plane digest of each joined control plane.
     digests: Vec<(String, Option<String>)>,
@@ -50,7 +50,7 @@ pub(crate) struct Observed {
 
 impl Observed {
     /// Reads the reports of `cluster`, which is about to get the spec `new`.
-    pub(crate) fn new(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Self {
+    pub fn new(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Self {
         let digest = |node: &Node| {
             let report = node.preflight.as_ref().filter(|report| report.generation > 0);
             Some((node.placement()?.pool.clone(), report.map(|report| report.control_plane_digest.clone())))
@@ -81,7 +81,7 @@ impl Observed {
 ///
 /// # Errors
 /// Returns an error if the system has no random numbers.
-pub(crate) fn new_hash_key(sealer: &Sealer, cluster: &ClusterId) -> anyhow::Result<SealedSecret> {
+pub fn new_hash_key(sealer: &Sealer, cluster: &ClusterId) -> anyhow::Result<SealedSecret> {
     let mut key = Zeroizing::new([0; 32]);
     aws_lc_rs::rand::fill(key.as_mut_slice()).ok().context("generating the key that hashes managed files")?;
     Secret::FileHashKey(cluster).seal(sealer, 1, key.as_slice())
@@ -140,7 +140,7 @@ pub(crate) fn check_new(spec: &ClusterSpec, contents: &Contents) -> Result<(), O
 ///
 /// # Errors
 /// Returns an error if the files cannot be decrypted.
-pub(crate) fn open(sealer: &Sealer, cluster: &Cluster, generation: &Generation) -> anyhow::Result<Contents> {
+pub fn open(sealer: &Sealer, cluster: &Cluster, generation: &Generation) -> anyhow::Result<Contents> {
     let Some(secret) = &generation.files else { return Ok(Contents::new()) };
     let plain = Secret::ManagedFiles(&cluster.id).open(sealer, secret)?;
     // The parser's error could quote a secret.
@@ -156,7 +156,7 @@ pub(crate) fn open(sealer: &Sealer, cluster: &Cluster, generation: &Generation) 
 /// # Errors
 /// Returns [`OperationError::Invalid`] if the change of the encryption configuration is unsafe, or
 /// if a file that a component needs is removed.
-pub(crate) fn next(
+pub fn next(
     sealer: &Sealer,
     (cluster, observed): (&Cluster, &Observed),
     spec: &ClusterSpec,

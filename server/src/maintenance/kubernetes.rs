@@ -5,7 +5,7 @@ mod addon_changes;
 mod blocking_pods;
 mod dns;
 pub(crate) mod drain;
-pub(crate) mod encryption;
+pub mod encryption;
 pub(crate) mod gates;
 pub(crate) mod plan;
 pub(crate) mod pod;

@@ -4,15 +4,15 @@
 use muster_model::configuration::difference::{Difference, keep_lines};
 use muster_model::maintenance::{drain::DrainOptions, label_selector::LabelSelector, seconds::Seconds};
 use muster_model::release::{EtcdStep, EtcdVerdict, VersionNumbers};
-use muster_planner::maintenance::{MaintenancePlan, NodeView, RolloutView, UpdateResult, Wait};
+use muster_planner::maintenance::{MaintenancePlan, NodeView, RolloutView, UpdateResult, Wait, Work};
 use muster_proto::admin::v1::{
     ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, NodeMaintenance,
     Rollout as WireUpgrade, SafetyPause, node_maintenance::Step as WireStep, rollout::Stage as WireStage,
 };
 use muster_state::{
     PauseReason, State,
-    command::Publication,
     disruption::{Override, PoolUsage, Rule},
+    maintenance::record::Publication,
     maintenance::record::{Purpose, Rollout, StageEntry, Step},
     message::msg,
     record::{Cluster, JobKind, Node, Operation},
@@ -209,6 +209,7 @@ impl WaitFormatter<'_> {
         let Self { state, cluster, maintenance_plan } = *self;
         let (name, pool) = (&cluster.spec.name, |at: usize| &cluster.spec.pools[at].name);
         match wait {
+            Wait::Deadlock => self.deadlock(),
             Wait::Recovery(at) => self.recovery(maintenance_plan.nodes[at]),
             Wait::Pods(at) if !cluster.is_connected() => format!(
                 "{} cannot be drained while the cluster's API is unavailable; if all API servers are down, `muster \
@@ -272,6 +273,50 @@ impl WaitFormatter<'_> {
             Wait::Settings => self.through_link("checking the API servers' version, and reconciling cluster settings"),
             Wait::Unhealthy(at) => self.unhealthy(at),
             Wait::Sync => self.through_link("checking which Nodes are unavailable"),
+        }
+    }
+
+    /// Describes the work that waits in a cycle.
+    fn deadlock(&self) -> String {
+        let MaintenancePlan { nodes, deadlock, .. } = self.maintenance_plan;
+        let name = |work: &Work| match *work {
+            Work::Rollout => "the rollout".to_owned(),
+            Work::Machine(at) => {
+                let node = nodes[at];
+                let cycle = node.maintenance.cycle.as_ref().filter(|cycle| cycle.is_active());
+                let purpose = cycle.map(|it| it.purpose).or(node.maintenance.request.as_ref().map(|it| it.purpose));
+                let what = match purpose {
+                    _ if node.maintenance.removal.is_some() => "removal".to_owned(),
+                    Some(purpose) => purpose.to_string(),
+                    None => "join".to_owned(),
+                };
+                format!("the {what} of {}", node.label())
+            }
+        };
+        let names: Vec<String> = deadlock.iter().chain(deadlock.first()).map(name).collect();
+        let (first, others) = names.split_first().map_or(("", &[][..]), |(first, others)| (first.as_str(), others));
+        format!("work waits in a cycle: {first} waits for {}", others.join(", which waits for "))
+    }
+
+    /// Returns the command that ends the deadlock and withdraws the least work. `cancel` cancels the rollout.
+    fn way_out_of_deadlock(&self, cancel: &str) -> String {
+        let MaintenancePlan { nodes, deadlock, .. } = self.maintenance_plan;
+        let machines =
+            || deadlock.iter().filter_map(|work| if let Work::Machine(at) = work { Some(nodes[*at]) } else { None });
+        let has_place = |node: &&Node| node.placement().is_some_and(|it| self.cluster.place(&it.name).is_some());
+        let can_withdraw = |node: &&Node| {
+            let own = &node.maintenance;
+            let is_of_rollout = own.cycle.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_active());
+            node.has_joined() && !is_of_rollout && !own.removal.as_ref().is_some_and(|removal| removal.is_final)
+        };
+        let has_begun = |node: &&Node| node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.is_at_work());
+        if let Some(node) = machines().filter(|node| !node.has_joined()).find(has_place) {
+            let (node, cluster) = (node.label(), &self.cluster.spec.name);
+            format!("to continue before {node} has returned: `muster node release {node} --cluster {cluster}`")
+        } else if let Some(node) = machines().filter(can_withdraw).min_by_key(has_begun) {
+            format!("withdraw the work on {0}, and request it again later: `muster node uncordon {0}`", node.label())
+        } else {
+            format!("cancel the rollout, and start it again later: {cancel}")
         }
     }
 
@@ -397,6 +442,7 @@ impl WaitFormatter<'_> {
             && !matches!(wait, Wait::Failed(at) if !self.maintenance_plan.nodes[at].has_failed_rotation());
         let is_draining = |at: usize| self.maintenance_plan.view.nodes[at].step() == Some(Step::Draining);
         match wait {
+            Wait::Deadlock => self.way_out_of_deadlock(&cancel),
             Wait::Failed(at) if is_draining(at) => {
                 let node = self.maintenance_plan.nodes[at].label();
                 format!("fix the Pod or repeat the command with other drain options, then: `muster node retry {node}`")

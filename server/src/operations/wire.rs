@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_model::ca_rotation::AWAITING_CONFIRMATION;
-use muster_planner::maintenance::steps::Steps;
+use muster_planner::maintenance::{Work, steps::Steps};
 use muster_proto::admin::v1::{
     ClusterMaintenance, Operation as Wire,
     control_plane_certificates::Renewal,
@@ -23,7 +23,7 @@ use crate::{api::wire::time::timestamp, certificate_renewal, maintenance, restor
 const LISTED_WAITS_MAX: usize = 8;
 
 /// Renders operations, and plans each cluster's maintenance at most once for all of them.
-pub(crate) struct Renderer<'a> {
+pub struct Renderer<'a> {
     state: &'a State,
     now_ms: u64,
     maintenance: BTreeMap<ClusterId, ClusterMaintenance>,
@@ -47,11 +47,13 @@ fn await_confirmation(wire: &mut Wire, cluster: &Cluster) {
 }
 
 impl<'a> Renderer<'a> {
-    pub(crate) fn new(state: &'a State, now_ms: u64) -> Self {
+    /// Creates a renderer for the state at `now_ms`.
+    pub fn new(state: &'a State, now_ms: u64) -> Self {
         Self { state, now_ms, maintenance: BTreeMap::new() }
     }
 
-    pub(crate) fn render(&mut self, operation: &Operation) -> Option<Wire> {
+    /// Renders an operation, or returns `None` if its cluster is gone.
+    pub fn render(&mut self, operation: &Operation) -> Option<Wire> {
         let cluster = self.state.clusters.get(&operation.cluster)?;
         let mut wire = Wire {
             id: operation.id(),
@@ -83,7 +85,7 @@ impl<'a> Renderer<'a> {
             kind if kind.drains() => self.drained_steps(wire, cluster, operation),
             Kind::CertificateRenewal => self.renewal(wire, cluster, operation),
             Kind::Restore => self.restore(wire, cluster),
-            _ if !operation.machines.is_empty() => self.machines(wire, cluster, operation),
+            _ if operation.machines().next().is_some() => self.machines(wire, cluster, operation),
             _ => self.statuses(wire, cluster, operation),
         }
         wire.retries = self.state.operation_retries(operation);
@@ -123,12 +125,25 @@ impl<'a> Renderer<'a> {
         let is_queued = |it: &Node| it.maintenance.request.as_ref().is_some_and(|it| !it.now && !it.skips_drain);
         let is_held_back = state.pending_nodes(operation).all(is_queued)
             && state.nodes_of(&cluster.id).any(|it| it.maintenance.failure.is_some());
-        if (node.step() == Step::Failed || is_held_back) && operation.kind != Kind::Uncordon {
+        let is_stopped = node.step() == Step::Failed || is_held_back || self.is_deadlocked(cluster, operation);
+        if is_stopped && operation.kind != Kind::Uncordon {
             (wire.stopped, wire.next) = (all.stopped, all.next);
         }
         let is_removed = operation.kind == Kind::Removal;
         wire.stage = if is_removed { node.removal_stage } else { node.step().as_str_name().to_lowercase() };
         wire.waits = all.waits;
+    }
+
+    /// Checks whether one of the operation's nodes waits in a cycle.
+    fn is_deadlocked(&mut self, cluster: &Cluster, operation: &Operation) -> bool {
+        if self.maintenance(cluster).stopped.is_empty() {
+            return false;
+        }
+        muster_planner::maintenance::plan(self.state, cluster, self.now_ms).is_some_and(|planned| {
+            let is_own =
+                |work: &Work| matches!(work, Work::Machine(at) if operation.is_pending(&planned.nodes[*at].id));
+            planned.deadlock.iter().any(is_own)
+        })
     }
 
     fn drained_steps(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
@@ -177,7 +192,7 @@ impl<'a> Renderer<'a> {
 
     fn machines(&self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
         let mut tasks: Vec<_> =
-            operation.machines.iter().map(|(name, work)| Task { cluster, operation, name, work }).collect();
+            operation.machines().map(|(name, work)| Task { cluster, operation, name, work }).collect();
         tasks.sort_by_key(|task| {
             (matches!(task.step(), Some(PowerStep::AwaitSlot | PowerStep::AwaitTurn)), task.is_pending_cut())
         });

@@ -9,6 +9,7 @@ use muster_model::{Labelling, Relabel};
 use muster_state::{
     ClusterId, NodeName, State,
     command::{AdvancePower, PowerEvent},
+    conflict::NewWork,
     power::{Position, record::PowerStep},
 };
 use parking_lot::Mutex;
@@ -28,7 +29,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns the names of the fenced Nodes, or `None` if the cluster must be left alone.
 fn fenced(state: &State, id: &ClusterId) -> Option<BTreeSet<NodeName>> {
-    let cluster = state.clusters.get(id).filter(|cluster| !cluster.has_changed_data())?;
+    let cluster = state.clusters.get(id).filter(|cluster| NewWork::NodeSync.may_start(cluster, None))?;
     let names = cluster.machines.iter().filter(|(name, it)| it.fence.is_some() && state.is_fenced(cluster, name));
     Some(names.map(|(name, _)| name.clone()).collect())
 }

@@ -16,8 +16,9 @@ use muster_model::{
 use self::record::{Addon, AddonInputs, AddonPhase};
 use crate::{
     State,
-    command::Publication,
-    maintenance::record::Stage,
+    conflict::NewWork,
+    conflict::OpenWork,
+    maintenance::record::Publication,
     message::{Message, msg},
     record::{Cluster, Condition},
 };
@@ -31,8 +32,7 @@ impl Cluster {
     /// Returns the endpoint for placeholders. It changes when a rollout begins to publish a new one,
     /// which is before the old one may stop working.
     pub fn addon_endpoint(&self) -> &str {
-        let is_publishing = self.maintenance.stage() == Some(Stage::Publish)
-            && self.maintenance.running().is_some_and(|it| it.publication != Publication::default());
+        let is_publishing = self.maintenance.publication().is_some_and(|it| *it != Publication::default());
         let generation = self.rolling_generation().filter(|_| is_publishing);
         generation.map_or_else(|| self.endpoint(), |it| &it.settings.endpoint)
     }
@@ -102,11 +102,12 @@ impl State {
     pub fn why_addon_waits(&self, cluster: &Cluster, addon: &Addon) -> Option<Message> {
         if !cluster.initialised {
             return Some(msg::addon_needs_control_plane());
-        } else if addon.may_be_outdated && addon.applied_ms > 0 && !cluster.has_changed_data() {
-            // The leader only reads.
-            return None;
-        } else if cluster.may_be_outdated() || cluster.has_changed_data() {
-            return cluster.safety_pause().map(|pause| pause.cause());
+        }
+        let only_reads = addon.may_be_outdated && addon.applied_ms > 0;
+        match NewWork::ObjectUpdate.holder(cluster, None) {
+            None | Some(OpenWork::OutdatedRecords) if only_reads => return None,
+            Some(open) => return Some(open.describe(cluster)),
+            None => {}
         }
         self.why_images_are_missing(cluster).filter(|_| !addon.content.images.is_empty())
     }

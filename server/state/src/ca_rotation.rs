@@ -6,19 +6,19 @@
 
 pub(crate) mod commands;
 pub(crate) mod messages;
+mod policy;
 pub mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_model::{JobArgument, JobKinds, ca_rotation::SigningKey};
+use muster_model::{JobKinds, ca_rotation::SigningKey};
 
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State, TokenId,
     conflict::NewWork,
-    disruption::{Override, control_planes::why_unable},
-    maintenance::{commands::advance_maintenance::require, record::Cycle, tasks::TaskNeed},
+    maintenance::record::{Cycle, Rollout},
     message::{Message, msg},
-    record::{CaCertificate, Cluster, Job, JobInput, JobKind, JobState, Node},
+    nodes::control_planes::why_unable,
+    record::{CaCertificate, Cluster, Job, JobKind, JobState, Node},
 };
 use record::{KeyPair, Rotation, RotationOptions, RotationPass, Slots};
 
@@ -165,16 +165,14 @@ impl Cluster {
 
     /// Returns the jobs that `node` still needs in the rollout of the current pass. It waits for every
     /// control plane, but not for a worker that is away.
-    pub fn rotation_needs(&self, node: &Node) -> JobKinds {
+    pub fn rotation_needs(&self, rollout: &Rollout, node: &Node) -> JobKinds {
         let own = &node.maintenance;
-        let is_skipped = self.maintenance.running().is_some_and(|rollout| rollout.number == own.skipped_in);
+        let is_skipped = rollout.number == own.skipped_in;
+        let is_excluded = !NewWork::NodeUpdate.may_start(self, Some(node));
         // Without an overlap, its removal needs the quorum that only the others' updates restore.
-        let is_leaving = own.removal.is_some() && self.rotation_pass() == Some(RotationPass::Replace);
-        let is_away = |kind| {
-            why_unable(node, kind).is_some()
-                || own.removal.is_some()
-                || own.cycle.as_ref().is_some_and(Cycle::is_at_work)
-        };
+        let is_leaving = is_excluded && self.rotation_pass() == Some(RotationPass::Replace);
+        let is_away =
+            |kind| why_unable(node, kind).is_some() || is_excluded || own.cycle.as_ref().is_some_and(Cycle::is_at_work);
         let needs = |kind: &JobKind| {
             // The agent reports its new revision before the result of its job.
             node.maintenance_job().is_some_and(|job| job.kind == *kind)
@@ -195,88 +193,5 @@ impl Job {
     /// Checks whether the rollout repeats this failed job instead of stopping.
     pub(crate) fn has_attempts_left(&self) -> bool {
         self.kind == JobKind::UpdateKubeletPki && self.failures < KUBELET_ATTEMPTS
-    }
-}
-
-impl State {
-    /// Begins `pass` of the cluster's rotation.
-    fn enter_rotation_pass(&mut self, id: &ClusterId, pass: RotationPass) {
-        let Some(cluster) = self.clusters.get_mut(id) else { return };
-        cluster.enter_rotation_pass(pass, self.now_ms);
-        let Some(rotation) = &cluster.pki.rotation else { return };
-        let text = msg::rotation_pass_started(&pass, &Message::list(rotation.keys.keys()));
-        self.event(pass == RotationPass::Replace, Reason::RolloutAdvanced, text, Some(id.clone()), None);
-        self.request_backup();
-        self.touch_cluster(id);
-    }
-
-    /// Revokes the bootstrap tokens that a rotation which begins with `pass` makes useless or unsafe.
-    pub(crate) fn revoke_tokens_for_rotation(&mut self, id: &ClusterId, pass: RotationPass) {
-        // Join commands hold the old pin or certificate key. A running join keeps its token, unless that may be stolen.
-        let ended =
-            self.bootstrap_tokens_of(id).filter(|it| it.purpose.node().is_none() || pass == RotationPass::Replace);
-        let ended: Vec<TokenId> = ended.map(|token| token.id.clone()).collect();
-        ended.iter().for_each(|token| self.revoke_bootstrap_token(token));
-    }
-
-    /// Ends the rotation's current pass. Returns `true` if the rollout continues with the next one.
-    pub(crate) fn end_rotation_pass(&mut self, id: &ClusterId) -> bool {
-        let Some(cluster) = self.clusters.get_mut(id) else { return false };
-        let until = cluster.rolling_rotation().map(|options| options.until);
-        let Some((rotation, until)) = cluster.pki.rotation.as_mut().zip(until) else { return false };
-        rotation.is_verified = true;
-        let next = match rotation.pass {
-            RotationPass::Trust => RotationPass::Reissue,
-            RotationPass::Reissue => RotationPass::Distrust,
-            RotationPass::Distrust | RotationPass::Replace => {
-                cluster.pki.rotation = None;
-                return false;
-            }
-        };
-        if next <= until {
-            self.enter_rotation_pass(id, next);
-        }
-        next <= until
-    }
-
-    /// Returns the need for a job of this kind, with which `node` catches up on a pass that it has missed.
-    pub(crate) fn missed_keys_need<'a>(
-        &self,
-        cluster: &Cluster,
-        node: &'a Node,
-        kind: JobKind,
-    ) -> Option<TaskNeed<'a>> {
-        JOBS.into_iter().find(|kind| cluster.lacks_keys(node, *kind)).filter(|first| *first == kind)?;
-        let is_settled = cluster.pki.rotation.as_ref().is_none_or(|it| it.is_verified);
-        let is_free = self.why_secrets_are_withheld(node).is_none()
-            && NewWork::KeyUpdate.may_start(cluster, Some(node))
-            && !node.open_jobs().any(|job| job.kind.updates_pki());
-        (is_settled && is_free && self.why_keys_are_stale(cluster).is_none()).then(|| TaskNeed {
-            overrides: vec![Override::Repair],
-            previous: node.failed_job(kind),
-            ..TaskNeed::default()
-        })
-    }
-
-    /// Gives a node a job of the rotation's running rollout.
-    pub(crate) fn start_rotation_job(
-        &mut self,
-        cluster: &ClusterId,
-        id: &NodeId,
-        kind: JobKind,
-    ) -> Result<(), Refusal> {
-        let (cluster, node) = (self.cluster(cluster)?, self.node(id)?);
-        let Some(rollout) = cluster.rolling_rotation().and(cluster.maintenance.running()) else {
-            return require(false);
-        };
-        // A kubelet that restarts earlier could get tokens from an API server with the old key.
-        let is_in_order = kind == JobKind::UpdateControlPlanePki || self.are_control_planes_updated(cluster);
-        let is_idle = node.maintenance_job().is_none() && node.maintenance.failure.is_none();
-        require(cluster.rotation_needs(node).contains(kind) && is_in_order && is_idle)?;
-        let permit = self.permit(id, kind, rollout.overrides())?;
-        let failures = node.failed_job(kind).map_or(0, |job| job.failures);
-        self.add_job(permit, |job| Job { input: JobInput::Maintenance(JobArgument::None), failures, ..job });
-        self.refresh_if_exclusive(kind, id);
-        Ok(())
     }
 }

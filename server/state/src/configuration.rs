@@ -6,8 +6,10 @@ pub(crate) mod commands;
 pub(crate) mod messages;
 pub mod record;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use muster_model::{
     condition::ConditionStatus::{False, True, Unknown},
@@ -20,9 +22,9 @@ use muster_model::{
 };
 
 use crate::{
-    ClusterId, PauseReason, State,
-    conflict::NewWork,
-    maintenance::record::Stage,
+    ClusterId, State,
+    conflict::{NewWork, OpenWork},
+    maintenance::record::{Publication, Stage},
     message::{Message, msg},
     record::{Cluster, Condition, Generation, Node, Pool},
 };
@@ -228,7 +230,7 @@ impl Cluster {
     /// Checks whether new host settings are stored without a rollout, because a restore is replacing the
     /// control planes or the API is unavailable.
     pub fn defers_rollouts(&self) -> bool {
-        self.initialised && (self.is_restoring() || !self.is_connected())
+        self.initialised && (NewWork::Rollout.is_held_by(OpenWork::Restore, self) || !self.is_connected())
     }
 
     /// Returns the kubeadm patches directory of `node`, according to the last configuration that
@@ -287,6 +289,11 @@ impl Cluster {
     pub fn why_endpoint_is_needed(&self) -> Option<Message> {
         self.configuration.lacks_endpoint.then(msg::no_control_plane_endpoint)
     }
+
+    /// Returns the generation that the running rollout applies now, if any.
+    pub fn rolling_generation(&self) -> Option<&Generation> {
+        self.configuration.generation(self.maintenance.running()?.generation()?)
+    }
 }
 
 impl State {
@@ -303,9 +310,7 @@ impl State {
     pub fn why_control_planes_wait(&self, cluster: &Cluster) -> Option<Message> {
         let record = &cluster.maintenance;
         // A rollout that has been published ends within seconds, unless a join holds it up.
-        let is_ending = !record.paused
-            && record.stage() == Some(Stage::Publish)
-            && record.running().is_some_and(|it| it.publication == commands::Publication::Done);
+        let is_ending = !record.paused && record.publication() == Some(&Publication::Done);
         // Otherwise each remaining pass would stop the only API server.
         let is_rejoin = cluster.has_running_restore() && cluster.rolling_rotation().is_none();
         let rotation = cluster.unfinished_rotation().filter(|_| !is_rejoin);
@@ -360,7 +365,7 @@ impl State {
         let expected = Expected::new(cluster, configuration.desired());
         !cluster.initialised
             || (configuration.superseded.is_empty()
-                && cluster.maintenance.running().is_none_or(|rollout| rollout.generation().is_none())
+                && cluster.maintenance.running().and_then(|rollout| rollout.generation()).is_none()
                 && (&old.cluster, &old.kubelet, &old.proxy) == (&new.cluster, &new.kubelet, &new.proxy)
                 && old.endpoint == new.endpoint
                 && !self.nodes_of(&cluster.id).any(|node| expected.outdated(node, false).any()))
@@ -457,8 +462,8 @@ impl State {
             deferred("after the restore")
         } else if !cluster.is_connected() {
             deferred("when the API is available")
-        } else if let Some(why) = cluster.unfinished_rotation().or(cluster.safety_pause().map(PauseReason::cause)) {
-            blocked(&why.to_string())
+        } else if let Some(open) = NewWork::AutomaticRollout.holder(cluster, None) {
+            blocked(&open.describe(cluster).to_string())
         } else if cluster.maintenance.automatic_blocker.is_empty() {
             deferred("now")
         } else {

@@ -45,6 +45,26 @@ pub enum NewWork {
     ImageImport,
     /// The correction of a cluster's settings, labels and taints.
     DriftCorrection,
+    /// The start of a machine's join.
+    Join,
+    /// The installation of an operating system, of the node software or of its images.
+    Install,
+    /// A node's part in a rollout, including its repair and a request to skip it.
+    NodeUpdate,
+    /// The jobs with which a plan checks an upgrade on the nodes.
+    UpdateCheck,
+    /// The leader's requests about Nodes: cordons, evictions, health gates, the taints of fences, and deletions.
+    NodeSync,
+    /// The update of add-ons, and of the labels and taints of pools.
+    ObjectUpdate,
+    /// The deletion of good snapshots because of their age.
+    SnapshotExpiry,
+    /// The acceptance of etcd's data, by a probe or by a user.
+    DataAcceptance,
+    /// A user's request to resume the cluster.
+    Resumption,
+    /// A user's request to cancel a rollout.
+    RolloutCancellation,
 }
 
 /// Work that has begun and has not ended. A pause that Muster has set counts as work.
@@ -55,6 +75,8 @@ pub enum OpenWork {
     Restore,
     /// The pause while etcd holds other data than before.
     ChangedData,
+    /// The pause after a restore or a rollback of Muster's own records.
+    OutdatedRecords,
     /// Any other pause that Muster has set.
     SafetyPause,
     /// A running upgrade.
@@ -85,6 +107,13 @@ pub enum Conflict {
     Refused,
 }
 
+impl Conflict {
+    /// Checks whether the table itself keeps the new work from starting.
+    pub const fn forbids(self) -> bool {
+        matches!(self, Self::Waits | Self::Refused)
+    }
+}
+
 impl NewWork {
     /// Returns the cell of the conflict table.
     pub fn beside(self, open: OpenWork) -> Conflict {
@@ -95,21 +124,31 @@ impl NewWork {
         }
         // The columns are in the order of `OpenWork`.
         let row: [Conflict; OpenWork::VARIANTS.len()] = match self {
-            Self::Rollout => [Refused, Policy, Policy, Refused, Replaces, Refused, Refused, Runs],
-            Self::AutomaticRollout => [Waits, Waits, Waits, Waits, Waits, Waits, Waits, Runs],
-            Self::CaRotation => [Refused, Policy, Policy, Refused, Refused, Runs, Runs, Runs],
-            Self::Drain | Self::NodeJob => [Refused, Policy, Policy, Runs, Runs, Runs, Runs, Refused],
-            Self::AutomaticDrain => [Policy, Policy, Policy, Waits, Waits, Waits, Runs, Waits],
-            Self::Download => [Refused, Waits, Waits, Waits, Waits, Waits, Runs, Refused],
-            Self::DrainedJob => [Refused, Policy, Policy, Waits, Waits, Waits, Runs, Refused],
-            Self::Removal => [Refused, Refused, Policy, Runs, Runs, Runs, Runs, Runs],
-            Self::Reinstall => [Refused, Refused, Policy, Runs, Runs, Runs, Runs, Refused],
-            Self::Renewal => [Refused, Policy, Policy, Runs, Runs, Runs, Runs, Runs],
-            Self::KeyUpdate => [Policy, Policy, Policy, Runs, Runs, Waits, Runs, Waits],
-            Self::KubeletRepair => [Waits, Runs, Runs, Runs, Runs, Runs, Runs, Waits],
-            Self::CaRepair => [Policy, Policy, Policy, Waits, Waits, Waits, Runs, Waits],
-            Self::ImageImport => [Waits, Waits, Waits, Runs, Runs, Runs, Runs, Waits],
-            Self::DriftCorrection => [Waits, Waits, Waits, Runs, Runs, Runs, Runs, Runs],
+            Self::Rollout => [Refused, Policy, Policy, Policy, Refused, Replaces, Refused, Refused, Runs],
+            Self::AutomaticRollout => [Waits, Waits, Waits, Waits, Waits, Waits, Waits, Waits, Runs],
+            Self::CaRotation => [Refused, Policy, Policy, Policy, Refused, Refused, Runs, Runs, Runs],
+            Self::Drain | Self::NodeJob => [Refused, Policy, Policy, Policy, Runs, Runs, Runs, Runs, Refused],
+            Self::AutomaticDrain => [Policy, Policy, Policy, Policy, Waits, Waits, Waits, Runs, Waits],
+            Self::Download => [Refused, Waits, Waits, Waits, Waits, Waits, Waits, Runs, Refused],
+            Self::DrainedJob => [Refused, Policy, Policy, Policy, Waits, Waits, Waits, Runs, Refused],
+            Self::Removal => [Refused, Refused, Policy, Policy, Runs, Runs, Runs, Runs, Runs],
+            Self::Reinstall => [Refused, Refused, Policy, Policy, Runs, Runs, Runs, Runs, Refused],
+            Self::Renewal => [Refused, Policy, Policy, Policy, Runs, Runs, Runs, Runs, Runs],
+            Self::KeyUpdate => [Policy, Policy, Policy, Policy, Runs, Runs, Waits, Runs, Waits],
+            Self::KubeletRepair => [Waits, Runs, Runs, Runs, Runs, Runs, Runs, Runs, Waits],
+            Self::CaRepair => [Policy, Policy, Policy, Policy, Waits, Waits, Waits, Runs, Waits],
+            Self::ImageImport => [Waits, Waits, Waits, Waits, Runs, Runs, Runs, Runs, Waits],
+            Self::DriftCorrection => [Waits, Waits, Waits, Waits, Runs, Runs, Runs, Runs, Runs],
+            Self::Join => [Waits, Waits, Runs, Runs, Runs, Runs, Runs, Runs, Runs],
+            Self::Install => [Runs, Runs, Runs, Runs, Runs, Runs, Runs, Runs, Waits],
+            Self::NodeUpdate => [Policy, Policy, Policy, Policy, Runs, Runs, Runs, Runs, Refused],
+            Self::UpdateCheck => [Waits, Waits, Waits, Waits, Runs, Runs, Runs, Runs, Runs],
+            Self::NodeSync | Self::SnapshotExpiry => [Runs, Waits, Runs, Runs, Runs, Runs, Runs, Runs, Runs],
+            Self::ObjectUpdate => [Runs, Waits, Waits, Runs, Runs, Runs, Runs, Runs, Runs],
+            Self::Resumption => [Runs, Refused, Runs, Runs, Runs, Runs, Runs, Runs, Runs],
+            Self::DataAcceptance | Self::RolloutCancellation => {
+                [Refused, Runs, Runs, Runs, Runs, Runs, Runs, Runs, Runs]
+            }
         };
         row[open as usize]
     }
@@ -126,6 +165,7 @@ impl NewWork {
             OpenWork::Removal => msg::removal_excludes_action(),
             open @ (OpenWork::Restore
             | OpenWork::ChangedData
+            | OpenWork::OutdatedRecords
             | OpenWork::SafetyPause
             | OpenWork::Upgrade
             | OpenWork::ConfigurationChange
@@ -137,6 +177,16 @@ impl NewWork {
     /// Returns the open work that this work must wait for, if any.
     pub fn holder(self, cluster: &Cluster, node: Option<&Node>) -> Option<OpenWork> {
         self.meets(&[Conflict::Waits, Conflict::Refused], cluster, node)
+    }
+
+    /// Describes the open work that this work must wait for, if any.
+    pub fn why_held(self, cluster: &Cluster, node: Option<&Node>) -> Option<Message> {
+        self.holder(cluster, node).map(|open| open.describe(cluster))
+    }
+
+    /// Checks whether `open` is among the work in `cluster` that holds this work back.
+    pub fn is_held_by(self, open: OpenWork, cluster: &Cluster) -> bool {
+        self.beside(open).forbids() && open.is_open(cluster, None)
     }
 
     /// Checks whether no open work holds this work back.
@@ -152,7 +202,7 @@ impl OpenWork {
         match self {
             Self::Restore => cluster.is_restoring(),
             Self::ChangedData => cluster.has_changed_data(),
-            Self::SafetyPause => other_pause(cluster).is_some(),
+            Self::OutdatedRecords | Self::SafetyPause => self.pause(cluster).is_some(),
             Self::Upgrade => rollout.is_some_and(|rollout| !rollout.releases.is_empty()),
             Self::ConfigurationChange => rollout.is_some_and(|rollout| rollout.releases.is_empty()),
             Self::RotationPass => cluster.rolling_rotation().is_some(),
@@ -166,7 +216,9 @@ impl OpenWork {
         match self {
             Self::Restore => msg::cluster_is_restored(),
             Self::ChangedData => msg::restore_or_accept_data(&cluster.spec.name),
-            Self::SafetyPause => other_pause(cluster).map(PauseReason::cause).unwrap_or_default(),
+            Self::OutdatedRecords | Self::SafetyPause => {
+                self.pause(cluster).map(PauseReason::cause).unwrap_or_default()
+            }
             Self::Upgrade | Self::ConfigurationChange => {
                 msg::rollout_in_progress(&cluster.maintenance.running().map(|rollout| rollout.target()))
             }
@@ -174,9 +226,15 @@ impl OpenWork {
             Self::Removal => msg::node_is_being_removed(),
         }
     }
-}
 
-fn other_pause(cluster: &Cluster) -> Option<PauseReason> {
-    let mut pauses = cluster.maintenance.safety_pauses.iter().copied();
-    pauses.find(|reason| !matches!(reason, PauseReason::Restoring | PauseReason::DataChanged))
+    /// Returns the cluster's first pause that belongs to this column.
+    fn pause(self, cluster: &Cluster) -> Option<PauseReason> {
+        let column = |reason: &PauseReason| match reason {
+            PauseReason::Restoring => Self::Restore,
+            PauseReason::DataChanged => Self::ChangedData,
+            PauseReason::RolledBack | PauseReason::Restored => Self::OutdatedRecords,
+            PauseReason::MayExist | PauseReason::ClockMismatch | PauseReason::ClockMovedBackwards => Self::SafetyPause,
+        };
+        cluster.maintenance.safety_pauses.iter().copied().find(|reason| column(reason) == self)
+    }
 }

@@ -180,6 +180,14 @@ pub fn rules(disruption: Disruption, overrides: &[Override]) -> impl Iterator<It
     })
 }
 
+/// Checks whether a rule spares work from waiting for what waits for it. Only tests turn that off.
+fn avoids_mutual_waits() -> bool {
+    #[cfg(feature = "testing")]
+    return !crate::testing::Safeguard::MutualWaits.is_removed();
+    #[cfg(not(feature = "testing"))]
+    true
+}
+
 /// The reason why a disruption cannot start now. Each `String` is the name of the node concerned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Blocker {

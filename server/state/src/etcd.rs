@@ -4,17 +4,20 @@
 
 pub(crate) mod commands;
 pub(crate) mod messages;
+mod policy;
 pub mod record;
 
 use std::net::IpAddr;
 
-use muster_model::condition::ClusterCondition;
+use muster_model::{
+    address::{Address, HTTPS_PORT},
+    condition::ClusterCondition,
+};
 
 use crate::{
-    ClusterId, NodeId, Phase, Reason, State,
-    disruption::{Blocker, Disruption, Override},
+    Phase, State,
     message::{Message, msg},
-    record::{Cluster, ClusterLock, EtcdMember, JobState, LockKind, Node, WatchedMember},
+    record::{Cluster, ClusterLock, EtcdMember, LockKind, Node, WatchedMember},
 };
 
 /// The etcd peer port that kubeadm configures.
@@ -67,12 +70,9 @@ pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), Message>
 /// Checks whether `url` is the etcd peer URL that kubeadm configures for a machine with this
 /// address.
 pub fn is_peer_url_of(url: &str, address: &str) -> bool {
-    let Some(place) = url.strip_prefix("https://") else { return false };
-    let Some((host, port)) = place.trim_end_matches('/').rsplit_once(':') else { return false };
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    let same = |a: IpAddr, b: IpAddr| a.to_canonical() == b.to_canonical();
-    let both = host.parse().ok().zip(address.parse().ok());
-    port.parse() == Ok(PEER_PORT) && both.is_some_and(|(a, b)| same(a, b))
+    let Ok(peer) = Address::parse(url, HTTPS_PORT) else { return false };
+    let canonical = |host: &str| host.parse::<IpAddr>().ok().map(|address| address.to_canonical());
+    peer.port == PEER_PORT && canonical(address).is_some_and(|own| Some(own) == canonical(peer.host()))
 }
 
 /// Checks whether one of the member's peer URLs has one of these addresses.
@@ -125,60 +125,6 @@ impl State {
         named.or_else(|| self.former_member(node).filter(is_unclaimed))
     }
 
-    /// Returns why the node cannot join etcd now, or `None` if nothing blocks it. Does not check
-    /// whether the `etcd-join` lock is free.
-    pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<Message> {
-        if let Some((other, why)) = self.control_planes(cluster).find_map(|it| Some((it, it.why_not_back()?))) {
-            return Some(msg::etcd_join_waits_for_node(&other.label(), &why));
-        }
-        // Another join holds the lock.
-        let blocker = self.blocker(node, Disruption::ChangeEtcdMembership, &[Override::Join], self.now_ms);
-        if let Some(blocker) = blocker.filter(|it| !matches!(it, Blocker::Joining(_))) {
-            return Some(msg::etcd_join_waits(&blocker));
-        }
-        let record = self.clusters.get(cluster)?;
-        // A node that resumes a step may already be a member.
-        if let Some(why) = record.why_learner_lacks_space().filter(|_| self.former_member(node).is_none()) {
-            return Some(why);
-        }
-        let view = record.etcd.as_ref()?;
-        let name = &record.spec.name;
-        // The member at the address of a node that resumes a step is its own.
-        let resumes = node.current_step().is_some_and(|step| step.failures > 0);
-        if let Some(former) = self.former_member(node).filter(|_| !resumes) {
-            let id = &former.member.id;
-            return Some(match view.removal(id) {
-                Some(_) => msg::former_member_being_removed(&id),
-                None => msg::former_member_still_listed(&former.describe(), &name, &id),
-            });
-        }
-        let pending = view.removals.first()?;
-        Some(msg::etcd_join_waits_for_removal(&pending.member))
-    }
-
-    /// Returns the control planes that have begun to join, but cannot be added to etcd because their quota would
-    /// be too small. The rollout that raises it would wait for them.
-    pub(crate) fn joins_without_space(&self) -> impl Iterator<Item = &Node> {
-        let clusters = self.clusters.values().filter(|cluster| cluster.why_learner_lacks_space().is_some());
-        clusters.flat_map(move |cluster| {
-            let holder = cluster.lock(LockKind::EtcdJoin).holder;
-            self.control_planes(&cluster.id).filter(move |node| {
-                let step = node.current_step().filter(|step| step.state == JobState::Waiting && step.failures == 0);
-                step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin))
-                    && holder.as_ref() != Some(&node.id)
-                    && self.former_member(node).is_none()
-            })
-        })
-    }
-
-    /// Ends the attempts of the [`Self::joins_without_space`]. Their next ones get the new configuration.
-    pub(crate) fn withdraw_joins_without_space(&mut self) {
-        for id in self.joins_without_space().map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
-            self.forget_join(&id);
-            self.node_event(true, Reason::StepFailed, msg::join_withdrawn_for_space(), &id);
-        }
-    }
-
     /// Checks whether kubeadm can reuse this etcd learner, so that it need not be removed. That is
     /// the case if the learner never started, and its machine has been reset and is waiting for the
     /// `etcd-join` lock again.
@@ -188,25 +134,5 @@ impl State {
         let is_back =
             |node: &Node| node.phase == Phase::WaitingForEtcdLock && reuses_abandoned_address(cluster, &lock, node);
         learner.name.is_empty() && lock.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
-    }
-
-    /// Keeps the `etcd-join` lock held until a new etcd member list shows no learner. Call this if
-    /// the join of `holder` ended before its etcd member became a voter. `abandoned` means that
-    /// `holder` was reset or removed.
-    pub(crate) fn want_etcd_evidence(&mut self, cluster: &ClusterId, holder: &NodeId, abandoned: bool) {
-        let last_event = self.last_event;
-        let Some(record) = self.clusters.get_mut(cluster) else { return };
-        let is_elsewhere = record.spec.has_external_etcd();
-        let lock = record.locks.get_mut(&LockKind::EtcdJoin);
-        if let Some(lock) = lock.filter(|lock| lock.holder.as_ref() == Some(holder)) {
-            if is_elsewhere {
-                // With external etcd, the holder cannot have left a member behind.
-                lock.holder = None;
-                return;
-            }
-            lock.etcd_check_requested = true;
-            lock.evidence_after = last_event;
-            lock.abandoned = abandoned;
-        }
     }
 }

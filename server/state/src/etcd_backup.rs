@@ -4,7 +4,6 @@
 pub(crate) mod commands;
 pub(crate) mod identity;
 pub(crate) mod messages;
-pub(crate) mod pins;
 pub(crate) mod record;
 
 use std::collections::BTreeSet;
@@ -12,18 +11,15 @@ use std::collections::BTreeSet;
 use muster_model::{JobArgument, restore::SnapshotJob};
 
 use crate::{
-    Change, ClusterId, NodeId, Refusal, State,
+    ClusterId, NodeId, Refusal, State,
     message::msg,
     record::{Cluster, Job, JobKind, Node, Placement, RestoreStage, ServerStatus, Snapshot},
 };
 
 const HOUR_MS: u64 = 3_600_000;
-const DAY_MS: u64 = 24 * HOUR_MS;
 /// The delay before a failed snapshot is retried. A new cluster's first snapshot is delayed by the
 /// same time, so that it does not slow down the first joins.
 const SNAPSHOT_DELAY_MS: u64 = 600_000;
-/// The number of a cluster's newest snapshots that are kept regardless of age.
-const NEWEST_KEPT: usize = 6;
 /// The minimum number of servers that should store each snapshot.
 pub const COPIES: usize = 2;
 /// One snapshot may use at most `1 / CEILING_SHARE` of the total snapshot storage. A cluster needs
@@ -193,49 +189,4 @@ impl State {
         let is_named = |number| numbers.contains(&number) || cluster.restore_snapshot() == number;
         kept.iter().filter(|snapshot| !snapshot.pins.is_empty() || is_named(Some(snapshot.number))).collect()
     }
-
-    /// Prunes the snapshots of cluster `id` by age. Then, while the snapshots of all clusters
-    /// exceed `ceiling` bytes in total, drops the oldest of the cluster that uses the most space.
-    /// Suspect snapshots go first, and no good one expires while a cluster's data has changed.
-    pub(crate) fn prune_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
-        let bytes = |cluster: &Cluster| cluster.snapshots.kept.iter().map(|it| it.content.bytes).sum::<u64>();
-        loop {
-            let by_age = self.clusters.get(id).and_then(|cluster| {
-                let mut may_go =
-                    self.prunable_snapshots(cluster).filter(|it| it.suspect || !cluster.has_changed_data());
-                Some((cluster.id.clone(), may_go.find(|it| !is_retained(it, &cluster.snapshots.kept, now_ms))?.number))
-            });
-            let by_size = || {
-                let oldest =
-                    self.clusters.values().filter_map(|it| Some((it, self.prunable_snapshots(it).next()?.number)));
-                let (cluster, number) = oldest.max_by_key(|(cluster, _)| bytes(cluster))?;
-                (self.clusters.values().map(bytes).sum::<u64>() > ceiling).then(|| (cluster.id.clone(), number))
-            };
-            let Some((from, number)) = by_age.or_else(by_size) else { return };
-            if let Some(cluster) = self.clusters.get_mut(&from) {
-                cluster.snapshots.retain(|snapshot| snapshot.number != number);
-            }
-            self.changes.push(Change::Cluster(from));
-        }
-    }
-
-    fn prunable_snapshots<'a>(&self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Snapshot> + use<'a> {
-        let staying = self.protected_snapshots(cluster);
-        let suspect = cluster.snapshots.kept.iter().filter(|it| it.suspect);
-        suspect.chain(cluster.snapshots.good()).filter(move |it| staying.iter().all(|stays| stays.number != it.number))
-    }
-}
-
-/// Checks whether the retention policy keeps a snapshot: it is one of the newest, the last of its
-/// hour within the past day, or the last of its day (UTC) within the past week. A snapshot without
-/// quorum displaces no other, and is kept for a week, because it can undo a restore. A suspect
-/// snapshot displaces only other suspect ones.
-fn is_retained(snapshot: &Snapshot, all: &[Snapshot], now_ms: u64) -> bool {
-    let displaces = |other: &&Snapshot| !other.without_quorum && (snapshot.suspect || !other.suspect);
-    let later = || all.iter().filter(|other| other.number > snapshot.number).filter(displaces);
-    let is_last_of = |span_ms: u64| later().all(|other| other.taken_ms / span_ms != snapshot.taken_ms / span_ms);
-    let age_ms = now_ms.saturating_sub(snapshot.taken_ms);
-    later().count() < NEWEST_KEPT
-        || (age_ms < DAY_MS && is_last_of(HOUR_MS))
-        || (age_ms < 7 * DAY_MS && (is_last_of(DAY_MS) || snapshot.without_quorum))
 }

@@ -11,6 +11,9 @@
 //! crate therefore uses no clock, randomness or I/O. The proposer supplies timestamps and IDs, and
 //! `Cargo.toml` and `clippy.toml` exclude APIs that could differ between replicas.
 //!
+//! Each feature has up to three layers: its records and their queries, `policy` for what depends on the
+//! [`disruption`] policy, and `commands`, which alone change the state. None uses a later one.
+//!
 //! Start with [`State::apply`], then read [`command`] (one command per file) and [`record`]. Read
 //! [`version`] before changing a command or a record.
 //!

@@ -10,29 +10,27 @@
 //! inspections.
 
 pub(crate) mod commands;
-mod cordons;
 mod gates;
 pub(crate) mod messages;
 mod needs;
-pub(crate) mod operation;
 pub(crate) mod patch;
+pub mod policy;
 pub mod probe;
 pub mod record;
 pub mod recovery;
 mod reports;
-pub mod tasks;
 
 use muster_model::{
     maintenance::upgrade::Inspection,
     release::{EtcdVerdict, VersionNumbers},
 };
 
-pub use needs::{CycleView, Progress, Request};
-
 use crate::{
     message::{Message, msg},
     record::{Cluster, Job, JobKind, Node},
 };
+pub use needs::{CycleView, Progress};
+pub use policy::Request;
 use record::{Cycle, Rollout, Step};
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
@@ -46,9 +44,9 @@ pub const MAINTENANCE_JOB_KINDS: [JobKind; 8] = [
     JobKind::UpdateKubelet,
     JobKind::Reboot,
 ];
-
 /// The duration after which a drain counts as slow, in milliseconds. A slow drain causes an event.
 pub const SLOW_MS: u64 = 30_000;
+
 impl Node {
     /// Returns the node's open upgrade or reboot job, if any.
     pub fn maintenance_job(&self) -> Option<&Job> {
@@ -74,7 +72,7 @@ impl Node {
         if !self.has_joined() {
             return Some(msg::not_joined_yet());
         }
-        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::disruption::control_planes::why_unable(self, *kind))
+        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::nodes::control_planes::why_unable(self, *kind))
     }
 
     /// Checks whether the node runs Kubernetes `version` or later. Both the installed version and

@@ -7,21 +7,17 @@
 pub mod agent_upgrade;
 pub(crate) mod commands;
 pub(crate) mod messages;
+pub(crate) mod policy;
 pub mod record;
-mod settle;
 pub mod steps;
 
 use serde::{Deserialize, Serialize};
 use strum::{Display, VariantArray};
 
 use crate::{
-    ClusterId, NodeId, NodeName, Refusal, Request, State, certificate_renewal, install, maintenance,
-    message::{Message, msg},
-    record::{Cluster, Job, JobKind, JobState, Node, Operation, OperationStep, Outcome, Target},
-    removal, restore,
-    state::Context,
+    ClusterId, NodeId, NodeName, Request, State,
+    record::{JobKind, Node, Operation, OperationStep, Target},
 };
-use steps::Steps;
 
 /// The kinds of operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display, VariantArray)]
@@ -69,100 +65,23 @@ pub enum Kind {
 
 impl Kind {
     /// Returns the steps that each target takes. Empty if the feature keeps its own records.
-    pub fn steps(self) -> &'static [OperationStep] {
-        self.work().steps()
+    pub const fn steps(self) -> &'static [OperationStep] {
+        use OperationStep::{Cycle, Job};
+        match self {
+            Self::KubeletRestart => &[Job(JobKind::RestartKubelet)],
+            Self::AgentUpgrade => &[Job(JobKind::UpgradeAgent)],
+            Self::Patch => &[Job(JobKind::PreparePatch), Cycle(JobKind::Patch)],
+            Self::Upgrade | Self::ConfigurationChange | Self::CaRotation => &[],
+            Self::Drain | Self::Reboot | Self::Uncordon | Self::Removal | Self::Replacement => &[],
+            Self::CertificateRenewal | Self::Restore | Self::Install => &[],
+            Self::Power | Self::Fence | Self::Unfence | Self::Provision | Self::Reinstall => &[],
+        }
     }
 
     /// Returns the job that this kind of operation runs on each target, if that is its only step.
     pub fn job(self) -> Option<JobKind> {
         if let [OperationStep::Job(kind)] = self.steps() { Some(*kind) } else { None }
     }
-
-    fn work(self) -> &'static dyn Work {
-        match self {
-            Self::Upgrade | Self::ConfigurationChange => &maintenance::operation::Rollout,
-            Self::CaRotation => &maintenance::operation::Rotation,
-            Self::Drain => &maintenance::operation::Drain,
-            Self::Reboot => &maintenance::operation::Reboot,
-            Self::Uncordon => &maintenance::operation::Uncordon,
-            Self::Removal => &removal::operation::Removal,
-            Self::Replacement => &removal::operation::Replacement,
-            Self::CertificateRenewal => &certificate_renewal::operation::Renewal,
-            Self::Restore => &restore::operation::Restore,
-            Self::Install => &install::operation::Install,
-            Self::KubeletRestart => &Steps(Self::KubeletRestart, &[OperationStep::Job(JobKind::RestartKubelet)]),
-            Self::AgentUpgrade => &Steps(Self::AgentUpgrade, &[OperationStep::Job(JobKind::UpgradeAgent)]),
-            Self::Patch => {
-                &Steps(Self::Patch, &[OperationStep::Job(JobKind::PreparePatch), OperationStep::Cycle(JobKind::Patch)])
-            }
-            Self::Power | Self::Fence | Self::Unfence | Self::Provision | Self::Reinstall => {
-                &crate::power::operation::MachineSteps
-            }
-        }
-    }
-}
-
-/// A feature's part in one kind of operation. Work on a whole cluster implements `outcome`, and work
-/// on nodes implements `target_outcome`.
-pub(crate) trait Work {
-    /// Returns the steps that each target takes.
-    fn steps(&self) -> &'static [OperationStep] {
-        &[]
-    }
-
-    /// Returns the outcome of an operation without targets, or `None` while it continues.
-    fn outcome(&self, _: &State, _: &Cluster) -> Option<Outcome> {
-        None
-    }
-
-    /// Returns the outcome for one node, or `None` while it is pending. A node that no longer exists fails.
-    fn target_outcome(&self, _: &State, _: &Cluster, _: &Node, _: &Target) -> Option<Outcome> {
-        None
-    }
-
-    /// Checks whether the work has started on the node, if Muster can start it without a request.
-    fn has_started(&self, _: &State, _: &Node) -> bool {
-        false
-    }
-
-    /// Checks whether further nodes are added to the open operation, instead of getting a new one.
-    fn is_shared(&self) -> bool {
-        false
-    }
-
-    /// Checks whether a new node with the name of a target continues that target's work.
-    fn follows_name(&self) -> bool {
-        false
-    }
-
-    /// Checks whether the targets are node names, which need no node. The feature then records their outcomes.
-    fn targets_names(&self) -> bool {
-        false
-    }
-
-    /// Checks whether a failure of this job counts as a retry.
-    fn owns(&self, job: &Job) -> bool {
-        job.is_maintenance()
-    }
-
-    /// Returns what a pending node is doing, and whether that is a failure.
-    fn status(&self, _: &State, _: &Operation, _: &Node) -> Option<(Message, bool)> {
-        None
-    }
-
-    /// Cancels the work that is not done yet.
-    fn cancel(&self, _: &mut State, _: &Operation, _: Context) -> Result<(), Refusal> {
-        Err(Refusal::invalid("operation", msg::operation_not_cancellable()))
-    }
-
-    /// Repeats the failed steps. By default, these are the failed jobs and drains of the nodes' maintenance.
-    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
-        maintenance::operation::retry_failed(state, operation, context)
-    }
-}
-
-pub(crate) fn nothing_to_retry() -> Refusal {
-    Refusal::invalid("operation", msg::operation_has_no_failure())
 }
 
 impl State {
@@ -196,7 +115,8 @@ impl State {
 
     fn target_node(&self, operation: &Operation, id: &NodeId, target: &Target) -> Option<&Node> {
         self.nodes.get(id).or_else(|| {
-            let name = NodeName::parse(&target.name).ok().filter(|_| operation.kind.work().follows_name())?;
+            // A diskless machine may return from its reboot with another ID.
+            let name = NodeName::parse(&target.name).ok().filter(|_| operation.kind == Kind::Reboot)?;
             self.node_named(&operation.cluster, &name)
         })
     }
@@ -207,19 +127,5 @@ impl State {
             true => self.nodes_of(&operation.cluster).collect(),
             false => self.pending_nodes(operation).collect(),
         }
-    }
-
-    /// Returns what a pending node of `operation` is doing, and whether that is a failure. The planner knows more
-    /// about operations with steps.
-    pub fn target_status(&self, operation: &Operation, node: &Node) -> Option<(Message, bool)> {
-        operation.kind.work().status(self, operation, node)
-    }
-
-    /// Counts the failed attempts of an open operation's jobs on the nodes that it still acts on.
-    pub fn operation_retries(&self, operation: &Operation) -> u32 {
-        let is_own = |job: &&Job| job.created_ms >= operation.created_ms && operation.kind.work().owns(job);
-        // A repeated job either follows the record of the failed one, or replaces it and inherits its count.
-        let count = |count: u32, job: &Job| (count + u32::from(job.state == JobState::Failed)).max(job.failures);
-        self.affected_nodes(operation).iter().map(|node| node.jobs.iter().filter(is_own).fold(0, count)).sum()
     }
 }

@@ -9,20 +9,17 @@ pub(crate) mod commands;
 mod cut;
 mod fence;
 pub(crate) mod messages;
-pub(crate) mod operation;
 mod place;
+mod policy;
 mod provision;
 pub mod record;
 mod reinstall;
-pub(crate) mod request;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, NodeName, State,
-    disruption::{Disruption, Override},
-    message::{Message, ToMessage, msg},
-    operation::Kind,
+    message::{Message, msg},
     record::{Cluster, Node, Operation},
 };
 pub use cut::POWER_CUT_TTL_MS;
@@ -31,8 +28,6 @@ use record::{Bmc, MachineWork, PowerState, PowerStep, SystemIdentity};
 /// How long a BMC may still receive a request after the leader has committed it, in milliseconds. The
 /// leader sends it within seconds, and the rest allows for the network and the BMC's own queue.
 pub const ACTION_TTL_MS: u64 = 30_000;
-/// How long the servers take to notice that an agent has lost its power, in milliseconds.
-const DISCONNECT_MS: u64 = 30_000;
 /// How long a machine that is said to be off may appear to run, in milliseconds. Kubernetes notices a silent
 /// kubelet after 50 s by default.
 pub const SILENCE_TIMEOUT_MS: u64 = 180_000;
@@ -109,6 +104,11 @@ impl Task<'_> {
     }
 }
 
+/// Returns the key of a machine among an operation's targets.
+fn target_id(name: &NodeName) -> NodeId {
+    name.as_str().into()
+}
+
 impl Cluster {
     /// Returns the BMC that is bound to the node name.
     pub fn bmc(&self, name: &NodeName) -> Option<&Bmc> {
@@ -139,7 +139,7 @@ impl State {
     /// Returns the unfinished work of the cluster's operations on machines. A machine has at most one task.
     pub fn power_tasks<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = Task<'a>> {
         self.open_operations(&cluster.id).flat_map(move |operation| {
-            operation.machines.iter().map(move |(name, work)| Task { cluster, operation, name, work })
+            operation.machines().map(move |(name, work)| Task { cluster, operation, name, work })
         })
     }
 
@@ -147,120 +147,9 @@ impl State {
     pub fn power_task<'a>(&'a self, cluster: &ClusterId, name: &NodeName) -> Option<Task<'a>> {
         let cluster = self.clusters.get(cluster)?;
         self.open_operations(&cluster.id).find_map(|operation| {
-            let (name, work) = operation.machines.get_key_value(name)?;
+            let (name, work) = operation.targets.get(&target_id(name))?.machine.as_ref()?;
             Some(Task { cluster, operation, name, work })
         })
-    }
-
-    /// Returns the move that a machine's record needs, apart from any operation.
-    pub fn record_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {
-        let is_over = cluster.machines.get(name)?.in_flight.is_some_and(|it| now_ms >= it.expires_ms + DISCONNECT_MS);
-        self.fence_move(cluster, name, now_ms)
-            .or_else(|| self.claim_move(cluster, name, now_ms))
-            .or(is_over.then_some(PowerMove::DropRequests))
-            .or_else(|| self.place_move(cluster, name))
-    }
-
-    /// Checks whether the task's current step needs the machine's BMC now.
-    pub fn needs_bmc(&self, task: Task<'_>, now_ms: u64) -> bool {
-        task.step().is_some_and(PowerStep::uses_bmc) && matches!(self.step_evidence(task, now_ms), Evidence::Bmc)
-    }
-
-    /// Returns what the records show about the task's current step.
-    pub fn step_evidence(&self, task: Task<'_>, now_ms: u64) -> Evidence {
-        let complete = Evidence::Allows(PowerMove::Complete);
-        let Some(step) = task.step() else { return complete };
-        let Task { cluster, name, work, .. } = task;
-        if let Some(why) = step.uses_bmc().then(|| self.wrong_hardware(task)).flatten() {
-            return Evidence::Allows(PowerMove::Fail(why));
-        }
-        let obsolete = if task.is_pending_cut() && !work.is_sent {
-            self.why_cut_is_obsolete(task, now_ms)
-        } else if step == PowerStep::AwaitSilence && !work.was_read_off {
-            self.recovery_since_request(task)
-        } else {
-            None
-        };
-        if let Some(why) = obsolete {
-            return Evidence::Allows(PowerMove::Fail(why));
-        }
-        match step {
-            // A request that was sent is read back, whatever the policy says by then.
-            PowerStep::Switch(_) if work.is_sent => Evidence::Bmc,
-            PowerStep::Switch(_) | PowerStep::NetworkBoot => {
-                self.bmc_blocker(task, now_ms).map_or(Evidence::Bmc, Evidence::Waiting)
-            }
-            // A restore has dropped the fenced node's record, and may have given its name to another machine.
-            PowerStep::AwaitSilence if cluster.fence(name).is_some_and(|it| !self.nodes.contains_key(&it.node)) => {
-                complete
-            }
-            PowerStep::AwaitSilence => match self.sign_of_life(cluster, name) {
-                Some(sign) => Evidence::Waiting(msg::machine_is_not_off(&sign)),
-                None if work.was_read_off => complete,
-                None => self.policy_blocker(task, now_ms).map_or(complete, Evidence::Waiting),
-            },
-            PowerStep::Taint if cluster.fence(name).is_none_or(|it| it.ended.is_some()) => {
-                Evidence::Allows(PowerMove::Fail(msg::fence_has_ended()))
-            }
-            // A restore may be needed to bring the API back, and it needs the fence first.
-            PowerStep::Taint if !cluster.is_connected() || !self.is_fenced(cluster, name) => complete,
-            PowerStep::Taint | PowerStep::Untaint => Evidence::Waiting(msg::changing_taint()),
-            PowerStep::AwaitDetach => Evidence::Waiting(msg::detaching_volumes()),
-            PowerStep::AwaitSlot => complete,
-            PowerStep::AwaitTurn => self.turn_evidence(task),
-            PowerStep::AwaitRemoval => self.removal_evidence(task),
-            PowerStep::AwaitMachine => self.enrolment_evidence(task, now_ms),
-            PowerStep::AwaitReady => self.join_evidence(task),
-            PowerStep::AwaitReturn => self.return_evidence(task),
-        }
-    }
-
-    fn return_evidence(&self, Task { cluster, name, .. }: Task<'_>) -> Evidence {
-        let Some(node) = self.node_named(&cluster.id, name) else {
-            return Evidence::Allows(PowerMove::Fail(msg::target_gone()));
-        };
-        match cluster.place(name) {
-            // A restore frees the places of control planes that have not returned.
-            None if node.counts_as_ready() => Evidence::Allows(PowerMove::Complete),
-            None => Evidence::Allows(PowerMove::Fail(msg::target_withdrawn())),
-            Some(_) => {
-                let gate = node.maintenance.cycle.as_ref().map(|cycle| &cycle.waits_for).filter(|it| !it.is_empty());
-                Evidence::Waiting(gate.cloned().unwrap_or_else(msg::awaiting_return))
-            }
-        }
-    }
-
-    /// Returns why the BMC must not be sent the request of the task's current step now.
-    fn bmc_blocker(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
-        if let Some(why) = task.cluster.opposing_request(task.name, task.step()?.leaves_machine(), now_ms) {
-            Some(why)
-        } else if task.step() == Some(PowerStep::Switch(PowerState::Off)) {
-            // A repeated request must have its reason too.
-            self.why_cut_is_obsolete(task, now_ms).or_else(|| self.cut_blocker(task, now_ms))
-        } else {
-            self.must_stay_off(task.cluster, task.name).then(msg::power_on_during_removal)
-        }
-    }
-
-    /// Returns why the disruption policy does not let the machine go down, if it serves its cluster.
-    fn policy_blocker(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
-        let Task { cluster, name, work, .. } = task;
-        let node = self.node_named(&cluster.id, name).filter(|node| !node.steps.is_empty())?;
-        let mut overrides = vec![if work.is_urgent { Override::Now } else { Override::Requested }];
-        overrides.extend(self.is_known_dead(task).then_some(Override::Down));
-        overrides.extend(work.allows_quorum_loss.then_some(Override::Forced));
-        self.blocker(node, Disruption::PowerOff, &overrides, now_ms).map(|it| it.to_message())
-    }
-
-    fn wrong_hardware(&self, Task { cluster, operation, name, .. }: Task<'_>) -> Option<Message> {
-        let Some(bmc) = cluster.bmc(name) else { return Some(msg::machine_has_no_bmc(name)) };
-        if let Some(why) = cluster.why_bmc_is_suspended(name) {
-            return Some(why);
-        }
-        // A machine that is locked must not be able to stay on by reporting other hardware.
-        let is_distrusted = self.node_named(&cluster.id, name).is_some_and(|node| node.locked.is_some());
-        let is_other = self.is_hardware_of(cluster, name, &bmc.identity) == Some(false);
-        (is_other && !(is_distrusted && operation.kind == Kind::Power)).then(|| bmc.identity.mismatch(name))
     }
 
     /// Checks whether a BMC's system is the node `name`, or else the machine that the cluster file lists

@@ -19,7 +19,7 @@ pub use crate::enrolment::record::{
 };
 pub use crate::etcd::record::{EtcdProblem, EtcdRemoval, EtcdView, WatchedMember};
 pub use crate::etcd_backup::identity::{DataMismatch, EtcdData};
-pub use crate::etcd_backup::pins::Pin;
+pub use crate::etcd_backup::record::Pin;
 pub use crate::etcd_backup::record::{DiscardedSnapshot, Snapshot, SnapshotContent, SnapshotKey, Snapshots};
 pub use crate::fleet::backups::{BackupSchedule, Backups, StoredBackup};
 pub use crate::fleet::record::{Fleet, PreviousCas, Rollback, SealedSecret};

@@ -9,9 +9,8 @@
 pub(crate) mod commands;
 pub(crate) mod keys;
 pub(crate) mod messages;
-pub(crate) mod operation;
+mod policy;
 pub mod record;
-mod stages;
 
 use muster_model::JobArgument;
 use serde::{Deserialize, Serialize};
@@ -19,9 +18,9 @@ use serde::{Deserialize, Serialize};
 use crate::{
     NodeId, Phase, State,
     configuration::why_joins_differ,
-    disruption::control_planes::why_unable,
     message::{Message, msg},
-    record::{Cluster, Job, JobKind, JobState, Node, Restore, RestoreStage},
+    nodes::control_planes::why_unable,
+    record::{Cluster, Job, JobKind, Node, Restore, RestoreStage, Snapshot},
 };
 
 /// How long a restore tries to check the restored encryption keys, in milliseconds.
@@ -70,7 +69,12 @@ impl Cluster {
     /// Checks whether a restore has begun and its control plane is not up yet. No machine begins to
     /// join during that time.
     pub fn is_restoring(&self) -> bool {
-        self.restore.as_ref().is_some_and(|restore| restore.stage < RestoreStage::Rejoin)
+        self.unfinished_restore().is_some()
+    }
+
+    /// Returns the restore that has begun, unless its control plane is up.
+    pub fn unfinished_restore(&self) -> Option<&Restore> {
+        self.restore.as_ref().filter(|restore| restore.stage < RestoreStage::Rejoin)
     }
 
     /// Checks whether a restore has begun, and has neither succeeded nor been aborted.
@@ -82,6 +86,11 @@ impl Cluster {
     pub fn restored_etcd(&self) -> Option<u64> {
         let restore = self.restore.as_ref()?;
         (RestoreStage::Start..=RestoreStage::Done).contains(&restore.stage).then_some(restore.target.id)
+    }
+
+    pub(crate) fn restored_snapshot(&self) -> Option<&Snapshot> {
+        let number = self.restore_snapshot()?;
+        self.snapshots.kept.iter().find(|snapshot| snapshot.number == number)
     }
 }
 
@@ -106,55 +115,6 @@ impl State {
             && cluster.maintenance.running().is_none()
             && self.control_planes(&cluster.id).any(|node| !node.has_joined());
         self.nodes.get(&restore.node).filter(|target| is_due && why_joins_differ(cluster, target).is_some())
-    }
-
-    /// Checks the safety preconditions of `action` in the restore's current stage. These are part of
-    /// the replicated behaviour, so backoffs, timeouts and ordering do not belong here.
-    fn is_safe_restore_action(&self, cluster: &Cluster, restore: &Restore, action: &RestoreAction) -> bool {
-        use RestoreAction::{DeleteNode, Enter, Instruct, Open};
-        use RestoreStage::{Aborted, Done, Prepare, Rejoin, Start, Stop};
-        let target = self.nodes.get(&restore.node);
-        let usable = || target.filter(|it| self.cannot_prepare(cluster, it).is_none());
-        match (restore.stage, action) {
-            (Prepare, Open(id, JobKind::PrepareRestore)) => {
-                usable().is_some_and(|it| it.id == *id && restore.job(it, JobKind::PrepareRestore).is_none())
-            }
-            (Prepare, Enter(Stop, _)) => {
-                let job = usable().and_then(|it| restore.job(it, JobKind::PrepareRestore));
-                job.is_some_and(|job| job.state == JobState::Done) && self.cannot_stop_all(cluster, restore).is_none()
-            }
-            (Stop, Open(id, kind @ JobKind::StopControlPlane)) => {
-                let node = self.nodes.get(id).filter(|_| target.is_some() && restore.stopping.contains(id));
-                node.is_some_and(|it| cannot_stop(it).is_none() && !restore.job(it, *kind).is_some_and(Job::is_open))
-            }
-            (Stop, Enter(Start, _)) => {
-                target.is_some()
-                    && restore.stopping.is_empty()
-                    && self.doubtful_fence(cluster, restore, self.now_ms).is_none()
-            }
-            (Start, Instruct) => target.is_some_and(|it| it.steps.is_empty() && cannot_start(it).is_none()),
-            (Start, Enter(Rejoin, _)) => target.is_some_and(Node::has_joined),
-            (Prepare, Enter(Aborted, _)) | (Rejoin, Enter(Done, _)) => true,
-            (Done | Aborted, DeleteNode(former)) => self.returned_machines(restore).any(|(id, _)| id == former),
-            _ => false,
-        }
-    }
-
-    /// Returns what happens instead if `target` cannot receive the snapshot now.
-    pub fn cannot_prepare(&self, cluster: &Cluster, target: &Node) -> Option<RestoreProgress> {
-        if target.preflight.is_none() {
-            return Some(RestoreProgress::Waiting(msg::restore_waits_for_agent(&target.label())));
-        }
-        // A simulated machine would report success, and real control planes would be stopped.
-        if cluster.restored_snapshot().is_none_or(|snapshot| snapshot.content.simulated != target.simulated) {
-            return Some(enter(RestoreStage::Aborted, msg::restore_mixes_simulated(&target.label())));
-        }
-        if let Some((why, fails)) = self.install_status(target) {
-            let text = msg::detail(&target.label(), &why);
-            return Some(if fails { RestoreProgress::Blocked(text) } else { RestoreProgress::Waiting(text) });
-        }
-        let why = why_unable(target, JobKind::PrepareRestore)?;
-        Some(RestoreProgress::Blocked(msg::restore_target_unable(&target.label(), &why)))
     }
 
     /// Blocks the restore if an old control plane cannot be stopped. Stopping only some would cause

@@ -7,8 +7,7 @@ pub mod record;
 use std::collections::BTreeSet;
 
 use crate::{
-    Digest, Reason, Refusal, State, TokenId,
-    message::Message,
+    Digest, Refusal, State, TokenId,
     record::{ServerRecord, ServerStatus},
 };
 
@@ -57,14 +56,6 @@ impl State {
     pub fn is_epoch_due(&self) -> bool {
         let epoch = self.fleet.as_ref().map_or(u32::MAX, |fleet| fleet.epoch);
         self.servers.values().any(|server| server.approval_status.is_removed() && server.knew_epoch >= epoch)
-    }
-
-    /// Adds an event about a server.
-    pub(crate) fn server_event(&mut self, warning: bool, reason: Reason, message: Message, server: u64) {
-        self.event(warning, reason, message, None, None);
-        if let Some(event) = self.events.back_mut() {
-            event.server = Some(server);
-        }
     }
 
     /// Checks whether a token of any kind has this ID. All kinds share one namespace, so that

@@ -242,24 +242,32 @@ pub enum Safeguard {
     Reason,
     /// A power cut needs etcd's answer that it keeps its quorum.
     EtcdAnswer,
+    /// Work does not wait for work that waits for it.
+    MutualWaits,
 }
 
 thread_local! {
-    static REMOVED: std::cell::Cell<Option<Safeguard>> = const { std::cell::Cell::new(None) };
+    static REMOVED: std::cell::RefCell<Vec<Safeguard>> = const { std::cell::RefCell::new(Vec::new()) };
 }
 
-/// Runs `test` with `safeguard` removed, on the current thread only.
+/// Runs `test` with `safeguard` removed, on the current thread only. Calls can be nested.
 pub fn without<T>(safeguard: Safeguard, test: impl FnOnce() -> T) -> T {
-    REMOVED.set(Some(safeguard));
+    REMOVED.with_borrow_mut(|removed| removed.push(safeguard));
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(test));
-    REMOVED.set(None);
+    REMOVED.with_borrow_mut(Vec::pop);
     result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 impl Safeguard {
     pub fn is_removed(self) -> bool {
-        REMOVED.get() == Some(self)
+        REMOVED.with_borrow(|removed| removed.contains(&self))
     }
+}
+
+/// Returns the command that cancels the cluster's newest operation without targets: its rollout or its restore.
+pub fn cancellation(state: &State, cluster: &crate::ClusterId) -> crate::command::CancelOperation {
+    let newest = state.open_operations(cluster).filter(|operation| operation.targets.is_empty()).last();
+    crate::command::CancelOperation { operation: newest.map_or(0, |operation| operation.number) }
 }
 
 /// Returns the size that the state counts for a command, in bytes.

@@ -1,11 +1,12 @@
 //! A node's labels, its move to another pool, and its maintenance domain (docs/clusters/topology.md).
 
+pub(crate) mod commands;
+
 use std::collections::BTreeMap;
 
 use crate::{
-    Change, ClusterId, NodeId, NodeName, Reason, State,
-    message::msg,
-    record::{ApprovalStatus, Cluster, ClusterSpec, Labelling, Node, Pool},
+    NodeId, NodeName, State,
+    record::{Cluster, ClusterSpec, Labelling, Node, Pool},
 };
 
 /// A set of nodes that may be in maintenance together.
@@ -100,30 +101,6 @@ impl State {
         let moves = self.moves_for(cluster, spec);
         let names = cluster.configuration.moves.keys().filter(|name| !moves.contains_key(*name));
         names.filter_map(|name| self.node_named(&cluster.id, name)).filter(|node| node.has_joined()).collect()
-    }
-
-    /// Makes the running rollout begin again on a node that may have some of another pool's settings.
-    pub(crate) fn withdraw_move(&mut self, cluster: &ClusterId, id: &NodeId) {
-        let Some(node) = self.nodes.get_mut(id) else { return };
-        node.maintenance.done.clear();
-        node.abandon_update(self.now_ms);
-        self.changes.push(Change::Node(id.clone()));
-        self.refresh_node(id);
-        self.record_maintenance_progress(cluster);
-    }
-
-    /// Puts a node that has applied its target pool's settings into that pool.
-    pub(crate) fn complete_move(&mut self, id: &NodeId) {
-        let Some(node) = self.nodes.get_mut(id) else { return };
-        let Some(cluster) = node.placement().and_then(|place| self.clusters.get_mut(&place.cluster)) else { return };
-        let Some(to) = cluster.destination_of(node).map(|pool| pool.name.clone()) else { return };
-        let ApprovalStatus::Admitted(place) = &mut node.approval_status else { return };
-        cluster.configuration.moves.remove(&place.name);
-        let text = msg::node_moved(&place.pool, &to);
-        let former = std::mem::replace(&mut place.pool, to);
-        node.maintenance.cycle.iter_mut().for_each(|cycle| cycle.former_pool = Some(former.clone()));
-        self.changes.extend([Change::Node(id.clone()), Change::Cluster(cluster.id.clone())]);
-        self.node_event(false, Reason::RolloutAdvanced, text, id);
     }
 
     /// Returns the maintenance domain that holds a majority of several etcd members, if there is one.

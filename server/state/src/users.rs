@@ -6,5 +6,4 @@ mod expiry;
 pub mod grants;
 pub(crate) mod messages;
 pub mod record;
-mod scope;
 pub mod settings;

@@ -19,7 +19,6 @@ use crate::{
     ClusterId, Refusal, State,
     message::msg,
     record::{Cluster, ClusterSpec, Condition, JobKind, JobState, Node, RestoreStage},
-    state::Change,
 };
 
 /// The difference between the priorities of 2 control planes. A step of 25 makes their timeouts
@@ -224,33 +223,6 @@ impl State {
             Some(other) => Err(Refusal::invalid(FIELD, msg::virtual_ip_in_use(&other.spec.name))),
             None => Ok(()),
         }
-    }
-
-    /// Notifies all control planes of each cluster in which a command has changed the cluster's
-    /// record or a control plane, because each one's keepalived configuration depends on those.
-    pub(crate) fn notify_virtual_ip_peers(&mut self) {
-        let changed = self.changes.iter().filter_map(|change| match change {
-            Change::Cluster(id) => Some(id),
-            Change::Node(id) => Some(&self.nodes.get(id).filter(|it| it.is_control_plane())?.placement()?.cluster),
-            Change::InCluster(_)
-            | Change::Server(_)
-            | Change::Event(_)
-            | Change::Fleet
-            | Change::StateHash
-            | Change::TokenGone(_)
-            | Change::UserGone(_)
-            | Change::Other => None,
-        });
-        let changed: BTreeSet<&ClusterId> = changed.collect();
-        let is_affected = |id: &&ClusterId| {
-            self.clusters.get(*id).is_some_and(|cluster| cluster.spec.virtual_ip().is_some())
-                || self.control_planes(id).any(|node| statuses(node).next().is_some())
-        };
-        let notices = changed.into_iter().filter(is_affected).flat_map(|id| {
-            self.control_planes(id).map(|node| Change::Node(node.id.clone())).chain([Change::Cluster(id.clone())])
-        });
-        let notices: Vec<Change> = notices.filter(|change| !self.changes.contains(change)).collect();
-        self.changes.extend(notices);
     }
 }
 

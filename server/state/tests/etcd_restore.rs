@@ -5,6 +5,7 @@ mod powered_off;
 mod stale_keys;
 
 use muster_model::ca_rotation::SigningKey;
+use muster_state::testing::cancellation;
 use muster_state::{
     NodeId, PauseReason, Refusal,
     ca_rotation::record::KeyPair,
@@ -324,7 +325,7 @@ fn confirmation_of_an_aborted_restore_must_be_repeated() {
     let mut world = with_snapshot();
     disconnect(&mut world, &id(3));
     world.done(restore(&["cp3"]));
-    world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::CancelRollout });
+    world.done(cancellation(&world.state, &c1()));
     assert!(refusal(&mut world, restore(&[])).contains("cannot stop the control planes cp3"));
 }
 
@@ -388,18 +389,19 @@ fn control_planes_join_without_a_restored_encryption_key_only_if_no_object_needs
 #[test]
 fn each_restore_of_a_snapshot_has_a_new_token_and_a_higher_revision() {
     let mut world = with_snapshot();
-    let cancel = ControlMaintenance { cluster: c1(), action: MaintenanceAction::CancelRollout };
     world.done(restore(&[]));
     let first = record(&world).target.clone();
     world.done(restore(&[]));
     assert_eq!(record(&world).target, first, "repeating the request continues the restore");
-    world.done(cancel.clone());
+    world.done(cancellation(&world.state, &c1()));
     world.done(restore(&[]));
     let second = &record(&world).target;
     assert!(second.token != first.token && second.revision > first.revision && second.id > first.id);
 
     end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
-    assert!(world.apply(cancel).unwrap_err().to_string().contains("can no longer be cancelled"));
+    assert!(
+        world.apply(cancellation(&world.state, &c1())).unwrap_err().to_string().contains("can no longer be cancelled")
+    );
     world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::Resume });
     assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::Restoring));
 }
@@ -572,7 +574,7 @@ fn action_for_another_restore_or_stage_is_refused() {
     let mut world = with_snapshot();
     world.done(restore(&[]));
     let stale = planned(&world).unwrap();
-    world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::CancelRollout });
+    world.done(cancellation(&world.state, &c1()));
     world.done(restore(&[]));
     let current = planned(&world).unwrap();
     assert_eq!(stale.action, current.action);

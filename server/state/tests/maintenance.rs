@@ -35,10 +35,11 @@ use muster_planner::maintenance::Wait;
 use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
-        ControlMaintenance, GrantLock, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction, Publication,
-        RecordAutomaticPlan, RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordInspection,
-        RecordPublication, Report, RetryNode, StartRollout, UpdateCluster,
+        ControlMaintenance, GrantLock, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction, RecordAutomaticPlan,
+        RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordInspection, RecordPublication, Report,
+        RetryNode, StartRollout, UpdateCluster,
     },
+    maintenance::record::Publication,
     maintenance::record::{Stage, Step},
     record::{Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, LockKind, StreamEnd},
 };
@@ -492,7 +493,7 @@ fn node_stays_cordoned_if_its_upgrade_job_fails_after_the_upgrade_was_cancelled(
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&id(1), JobKind::UpdateKubelet);
-    fleet.world.done(steer(MaintenanceAction::CancelRollout));
+    fleet.world.done(muster_state::testing::cancellation(&fleet.world.state, &"c1".into()));
     assert!(fleet.world.apply(upgrade(&["v1.37.1"])).is_err(), "that job is of another version");
     fleet.end(&job, failed("no cgroups"));
     fleet.run();

@@ -8,6 +8,7 @@ mod connections;
 mod graph;
 mod modules;
 mod rust;
+mod state;
 
 use std::collections::BTreeSet;
 

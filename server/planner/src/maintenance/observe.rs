@@ -8,13 +8,14 @@ use muster_model::{
 };
 use muster_state::{
     State,
-    command::Publication,
-    disruption::{Rule, control_planes::why_unable},
+    disruption::Rule,
+    maintenance::record::Publication,
     maintenance::{
         SLOW_MS,
+        policy::REPAIR_OVERRIDES,
         record::{Purpose, Rollout},
-        recovery::REPAIR_OVERRIDES,
     },
+    nodes::control_planes::why_unable,
     record::{Cluster, JobKind, Node, Role},
     removal::Leaving,
     topology::Domain,
@@ -68,7 +69,7 @@ pub(super) fn view_of(state: &State, cluster: &Cluster, nodes: &[&Node], now_ms:
         let is_next = cluster.domain_of(nodes[at]) != cluster.domain_of(nodes[at - 1]);
         machines[at].domain = machines[at - 1].domain + usize::from(is_next);
     }
-    let vacant: Vec<Domain<'_>> = state.vacant_places(cluster).map(|(_, place)| place.domain()).collect();
+    let vacant: Vec<Domain<'_>> = state.vacant_domains(cluster).map(|(_, domain)| domain).collect();
     for (node, machine) in nodes.iter().zip(&mut machines) {
         let own = cluster.domain_of(node);
         let awaits_domain = own != Domain::Cluster && vacant.iter().any(|domain| *domain != own);
@@ -156,6 +157,7 @@ fn node_view(state: &State, cluster: &Cluster, node: &Node, needs: JobKinds, now
     NodeView {
         pool: cluster.pool_index(node),
         domain: 0,
+        holds_domain: state.holds_domain(cluster, node),
         role: node.placement().map_or(Role::Worker, |place| place.role),
         agent: Agent::of(node),
         availability: cluster.availability(node),
@@ -208,7 +210,7 @@ fn recovery(state: &State, cluster: &Cluster, node: &Node, now_ms: u64) -> Optio
     let (job, overrides, must_wait) = if let Some(request) = state.undrained_reboot_request(cluster, node) {
         (JobKind::Reboot, request.repair_overrides(), state.why_etcd_must_run(cluster, node, request).is_some())
     } else {
-        let rollout = cluster.maintenance.running().filter(|_| cluster.is_repair_due(node))?;
+        let rollout = cluster.maintenance.running().filter(|rollout| cluster.is_repair_due(rollout, node))?;
         // For a few seconds after a restart, reports still show its downtime.
         let is_settled = now_ms.saturating_sub(cluster.maintenance.gate.restarted_ms) >= SLOW_MS
             || state.control_planes(&cluster.id).any(|it| it.has_done(rollout, JobKind::RepairControlPlane));

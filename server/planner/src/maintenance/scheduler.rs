@@ -24,7 +24,7 @@ use muster_state::{
 };
 
 use super::{
-    Activity, Agent, DnsView, Exemption, Health, Move, NodeView, Plan, PoolView, Task, UpdateResult, View, Wait,
+    Activity, Agent, DnsView, Exemption, Health, Move, NodeView, Plan, PoolView, Task, UpdateResult, View, Wait, Work,
     canary::{Canaries, CanaryGroup, Membership, Trial},
     dns,
 };
@@ -119,15 +119,18 @@ pub fn schedule(view: &View) -> Plan {
     scheduler.plan.sync |= !view.leases_renewed;
     scheduler.tolerate_failures();
     let is_recovering = scheduler.recover();
-    (0..view.nodes.len()).for_each(|at| scheduler.continue_machine(at));
+    for at in 0..view.nodes.len() {
+        scheduler.plan_work(Work::Machine(at), |it| it.continue_machine(at));
+    }
     if !is_recovering {
-        let next = view.rollout.as_ref().and_then(|rollout| scheduler.roll_out(rollout));
+        let next =
+            view.rollout.as_ref().and_then(|rollout| scheduler.plan_work(Work::Rollout, |it| it.roll_out(rollout)));
         // When a rollout ends, skipped machines count against their budgets again.
         if next != Some(rollout::Next::Move(Move::EndRun)) {
             scheduler.start_requested_cycles();
         }
         match next {
-            Some(rollout::Next::Cycles(pass)) => scheduler.start_update_cycles(pass),
+            Some(rollout::Next::Cycles(pass)) => scheduler.plan_work(Work::Rollout, |it| it.start_update_cycles(pass)),
             // This comes last, because the other moves are valid only in the current stage.
             Some(rollout::Next::Move(next)) => scheduler.plan.moves.push(next),
             None => {}
@@ -140,7 +143,7 @@ pub fn schedule(view: &View) -> Plan {
 
 impl<'a> Scheduler<'a> {
     fn new(view: &'a View) -> Self {
-        let busy = view.nodes.iter().filter(|it| it.availability.holds_slot());
+        let busy = view.nodes.iter().filter(|it| it.holds_domain);
         Self {
             view,
             busy_domains: busy.map(|it| it.domain).collect(),
@@ -157,6 +160,15 @@ impl<'a> Scheduler<'a> {
 
     fn wait(&mut self, why: Wait) {
         self.plan.waits.push(why);
+    }
+
+    /// Calls `plan`, and records that `work` has the waits that it adds.
+    fn plan_work<T>(&mut self, work: Work, plan: impl FnOnce(&mut Self) -> T) -> T {
+        let earlier = self.plan.waits.len();
+        let result = plan(self);
+        let Plan { waits, waiters, .. } = &mut self.plan;
+        waiters.extend(waits[earlier..].iter().map(|wait| (work, *wait)));
+        result
     }
 
     fn push(&mut self, at: usize, next: Move) {
@@ -450,9 +462,11 @@ impl<'a> Scheduler<'a> {
         let mut requests: Vec<_> = self.idle_machines().filter_map(|(at, it)| Some((at, it.request?))).collect();
         requests.sort_by_key(|(_, request)| request.overrides.is_empty());
         for (at, request) in requests {
-            if self.is_scheduled(request.overrides) {
-                self.start_cycle(at, request.purpose, request.overrides);
-            }
+            self.plan_work(Work::Machine(at), |scheduler| {
+                if scheduler.is_scheduled(request.overrides) {
+                    scheduler.start_cycle(at, request.purpose, request.overrides);
+                }
+            });
         }
     }
 

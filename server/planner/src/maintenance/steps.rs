@@ -8,8 +8,9 @@ use std::{
 
 use muster_state::{
     Message, NodeId, State,
-    disruption::{Disruption, control_planes::why_unable},
+    disruption::Disruption,
     message::{ToMessage as _, msg},
+    nodes::control_planes::why_unable,
     operation::Kind,
     record::{Cluster, Node, Operation, OperationStep, Outcome, StepProgress, Target},
 };

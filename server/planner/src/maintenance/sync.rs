@@ -5,7 +5,9 @@ use muster_model::maintenance::{
     gates::NodeCheck,
 };
 use muster_state::{
-    State, limits,
+    State,
+    conflict::NewWork,
+    limits,
     maintenance::{
         SLOW_MS,
         record::{ClusterMaintenance, Cycle, Purpose, Step},
@@ -48,7 +50,7 @@ pub(super) fn time_requests(state: &State, cluster: &Cluster, plan: &mut Plan, n
     let record = &cluster.maintenance;
     let has_due_node = state.nodes_of(&cluster.id).any(|node| awaits_sync(state, cluster, node, now_ms));
     let needs_node_list = has_due_node || state.awaits_power_cut(cluster) || record.cordon_check.is_some();
-    plan.sync |= needs_node_list && !cluster.has_changed_data();
+    plan.sync |= needs_node_list && NewWork::NodeSync.may_start(cluster, None);
 
     let may_ask = now_ms >= retry_at_ms(record);
     let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));

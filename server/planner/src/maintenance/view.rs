@@ -119,6 +119,8 @@ pub struct NodeView {
     pub pool: usize,
     /// The number of the machine's maintenance domain.
     pub domain: usize,
+    /// Whether the machine keeps that domain in use.
+    pub holds_domain: bool,
     /// The machine's role.
     pub role: Role,
     /// Whether the machine can be given a job.
@@ -309,6 +311,8 @@ pub enum Wait {
     EtcdTooOld,
     /// A node runs a later configuration than the records know.
     NodeAhead,
+    /// Some work waits in a cycle: see [`MaintenancePlan::deadlock`](super::MaintenancePlan::deadlock).
+    Deadlock,
     /// The machines that were left behind use up the pool's budget.
     LeftBehind(usize),
     /// A user or Muster has paused the cluster's maintenance.
@@ -371,6 +375,15 @@ pub enum Wait {
     Sync,
 }
 
+/// Work that can wait, and that other work can wait for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Work {
+    /// The running rollout.
+    Rollout,
+    /// The machine's maintenance cycle, request, removal or join.
+    Machine(usize),
+}
+
 /// The planner's output.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
@@ -378,6 +391,8 @@ pub struct Plan {
     pub moves: Vec<Move>,
     /// The reasons for waiting, without duplicates, most important first.
     pub waits: Vec<Wait>,
+    /// The reasons for waiting, each with the work that waits.
+    pub waiters: Vec<(Work, Wait)>,
     /// Whether the leader must run a node sync.
     pub sync: bool,
     /// Whether the leader must inspect the cluster and its etcd.

@@ -90,7 +90,7 @@ fn overrides(flag: &str, keys: &[Key]) -> bool {
 }
 
 /// The objects in etcd that still need each of the encryption keys that are to be removed.
-pub(crate) struct Usage<'a> {
+pub struct Usage<'a> {
     keys: Vec<(&'a Key, Objects)>,
     has_objects: bool,
 }
@@ -103,13 +103,14 @@ struct Objects {
 }
 
 impl<'a> Usage<'a> {
-    pub(crate) fn new(removed: &'a [Key]) -> Self {
+    /// Begins to count the objects that need one of the `removed` keys.
+    pub fn new(removed: &'a [Key]) -> Self {
         Self { keys: removed.iter().map(|key| (key, Objects::default())).collect(), has_objects: false }
     }
 
     /// Records the object at `path`, below the etcd prefix. Returns the object's directory if no key
     /// applies to it, so that the scan can skip it.
-    pub(crate) fn record(&mut self, path: &str, value: &[u8]) -> Option<String> {
+    pub fn record(&mut self, path: &str, value: &[u8]) -> Option<String> {
         self.has_objects = true;
         let stored = StoredResource::of(path);
         let mut is_relevant = false;
@@ -122,7 +123,8 @@ impl<'a> Usage<'a> {
         (!is_relevant).then(|| stored.directory.to_owned())
     }
 
-    pub(crate) fn verdict(&self) -> Result<(), String> {
+    /// Checks that no recorded object needs a removed key. The error names those that do.
+    pub fn verdict(&self) -> Result<(), String> {
         let needed = self.keys.iter().filter(|(_, objects)| objects.count > 0);
         let problems: Vec<String> = needed.map(|(key, objects)| objects.describe(key)).collect();
         if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }

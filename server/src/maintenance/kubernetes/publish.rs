@@ -26,7 +26,8 @@ use muster_model::{
 use muster_planner::maintenance::Wait;
 use muster_state::{
     ClusterId, State,
-    command::{Publication, RecordConfigMapDrift, RecordPublication},
+    command::{RecordConfigMapDrift, RecordPublication},
+    maintenance::record::Publication,
     maintenance::record::{Rollout, Stage},
     record::Cluster,
 };

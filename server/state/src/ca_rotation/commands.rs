@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_model::ca_rotation::SigningKey;
+use muster_model::{JobArgument, ca_rotation::SigningKey};
 use serde::{Deserialize, Serialize};
 
 use super::record::{KeyPair, RotationOptions, RotationPass};
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State,
+    ClusterId, NodeId, Reason, Refusal, State, TokenId,
     conflict::NewWork,
-    disruption::control_planes::why_unable,
     maintenance::{
-        commands::start_rollout::begin_rollout,
+        commands::{advance_maintenance::require, start_rollout::begin_rollout},
         record::{Rollout, RolloutOptions},
     },
     message::{Message, msg},
-    record::{Cluster, JobKind, Node, SealedSecret},
+    nodes::control_planes::why_unable,
+    record::{Cluster, Job, JobInput, JobKind, Node, SealedSecret},
     state::Context,
 };
 
@@ -95,6 +95,68 @@ impl State {
             Some(msg::rotation_needs_node(&node.label(), &why, &cluster.spec.name))
         }));
         all.into_iter().flatten().collect()
+    }
+
+    /// Begins `pass` of the cluster's rotation.
+    fn enter_rotation_pass(&mut self, id: &ClusterId, pass: RotationPass) {
+        let Some(cluster) = self.clusters.get_mut(id) else { return };
+        cluster.enter_rotation_pass(pass, self.now_ms);
+        let Some(rotation) = &cluster.pki.rotation else { return };
+        let text = msg::rotation_pass_started(&pass, &Message::list(rotation.keys.keys()));
+        self.event(pass == RotationPass::Replace, Reason::RolloutAdvanced, text, Some(id.clone()), None);
+        self.request_backup();
+        self.touch_cluster(id);
+    }
+
+    /// Revokes the bootstrap tokens that a rotation which begins with `pass` makes useless or unsafe.
+    pub(crate) fn revoke_tokens_for_rotation(&mut self, id: &ClusterId, pass: RotationPass) {
+        // Join commands hold the old pin or certificate key. A running join keeps its token, unless that may be stolen.
+        let ended =
+            self.bootstrap_tokens_of(id).filter(|it| it.purpose.node().is_none() || pass == RotationPass::Replace);
+        let ended: Vec<TokenId> = ended.map(|token| token.id.clone()).collect();
+        ended.iter().for_each(|token| self.revoke_bootstrap_token(token));
+    }
+
+    /// Ends the rotation's current pass. Returns `true` if the rollout continues with the next one.
+    pub(crate) fn end_rotation_pass(&mut self, id: &ClusterId) -> bool {
+        let Some(cluster) = self.clusters.get_mut(id) else { return false };
+        let until = cluster.rolling_rotation().map(|options| options.until);
+        let Some((rotation, until)) = cluster.pki.rotation.as_mut().zip(until) else { return false };
+        rotation.is_verified = true;
+        let next = match rotation.pass {
+            RotationPass::Trust => RotationPass::Reissue,
+            RotationPass::Reissue => RotationPass::Distrust,
+            RotationPass::Distrust | RotationPass::Replace => {
+                cluster.pki.rotation = None;
+                return false;
+            }
+        };
+        if next <= until {
+            self.enter_rotation_pass(id, next);
+        }
+        next <= until
+    }
+
+    /// Gives a node a job of the rotation's running rollout.
+    pub(crate) fn start_rotation_job(
+        &mut self,
+        cluster: &ClusterId,
+        id: &NodeId,
+        kind: JobKind,
+    ) -> Result<(), Refusal> {
+        let (cluster, node) = (self.cluster(cluster)?, self.node(id)?);
+        let Some(rollout) = cluster.rolling_rotation().and(cluster.maintenance.running()) else {
+            return require(false);
+        };
+        // A kubelet that restarts earlier could get tokens from an API server with the old key.
+        let is_in_order = kind == JobKind::UpdateControlPlanePki || self.are_control_planes_updated(cluster);
+        let is_idle = node.maintenance_job().is_none() && node.maintenance.failure.is_none();
+        require(cluster.rotation_needs(rollout, node).contains(kind) && is_in_order && is_idle)?;
+        let permit = self.permit(id, kind, rollout.overrides())?;
+        let failures = node.failed_job(kind).map_or(0, |job| job.failures);
+        self.add_job(permit, |job| Job { input: JobInput::Maintenance(JobArgument::None), failures, ..job });
+        self.refresh_if_exclusive(kind, id);
+        Ok(())
     }
 }
 

@@ -1,18 +1,17 @@
 //! Reissues a kubelet's client certificate. A kubelet authenticates its own renewals with that
 //! certificate, so it cannot replace one that has expired or is damaged. Its agent's identity can.
 
-use muster_model::{JobArgument, ca_rotation::SigningKey, facts::KUBELET_CERTIFICATE};
+use muster_model::{ca_rotation::SigningKey, facts::KUBELET_CERTIFICATE};
 
 use crate::{
-    NodeId, PauseReason, Refusal, State,
+    PauseReason, State,
     conflict::NewWork,
-    disruption::control_planes::why_unable,
-    maintenance::tasks::TaskNeed,
     message::{Message, msg},
-    record::{CaCertificate, Cluster, Job, JobKind, Node},
+    nodes::control_planes::why_unable,
+    record::{CaCertificate, Cluster, JobKind, Node},
 };
 
-const KIND: JobKind = JobKind::ReissueKubeletCertificate;
+pub(crate) const KIND: JobKind = JobKind::ReissueKubeletCertificate;
 
 impl Node {
     /// Checks whether the leader has last seen the node's Node as not Ready.
@@ -42,7 +41,7 @@ impl Cluster {
 impl State {
     /// Checks whether the kubelet needs a certificate. A control plane that has the CA's key lists
     /// an expired one among those that it renews itself.
-    fn lacks_kubelet_certificate(&self, node: &Node) -> bool {
+    pub(crate) fn lacks_kubelet_certificate(&self, node: &Node) -> bool {
         let Some(report) = &node.preflight else { return false };
         let is_invalid = report.finding(KUBELET_CERTIFICATE).is_some()
             && report.certificates.iter().all(|it| it.name != "kubelet.conf");
@@ -51,7 +50,7 @@ impl State {
     }
 
     /// Returns why Muster gives this node's kubelet no new certificate now, if there is a reason.
-    fn why_kubelet_is_not_repaired(&self, node: &Node) -> Option<Message> {
+    pub(crate) fn why_kubelet_is_not_repaired(&self, node: &Node) -> Option<Message> {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else {
             return Some(msg::node_not_approved());
         };
@@ -76,33 +75,5 @@ impl State {
         let failed = node.failed_job(KIND);
         let failure = || failed.map(|job| msg::kubelet_repair_failed(&job.evidence.message));
         self.why_kubelet_is_not_repaired(node).or_else(failure).filter(|_| self.lacks_kubelet_certificate(node))
-    }
-
-    /// Returns the need for the job that replaces the certificate of the node's kubelet.
-    pub(crate) fn kubelet_repair_need<'a>(&self, cluster: &Cluster, node: &'a Node) -> Option<TaskNeed<'a>> {
-        // A repair that fails after writing the certificate ends the finding, but has not restarted the kubelet.
-        let is_needed = self.lacks_kubelet_certificate(node) || node.failed_job(KIND).is_some();
-        (is_needed && self.why_kubelet_is_not_repaired(node).is_none()).then(|| TaskNeed {
-            argument: JobArgument::Text(cluster.endpoint().to_owned()),
-            previous: node.jobs.iter().rfind(|job| job.kind == KIND),
-            ..TaskNeed::default()
-        })
-    }
-
-    /// Authorises the one certificate of the node's open repair or rotation job, if it has one. Returns
-    /// whether it has.
-    pub(crate) fn authorise_kubelet_repair(&mut self, id: &NodeId) -> Result<bool, Refusal> {
-        let node = self.node(id)?;
-        let certifies = |job: &&Job| matches!(job.kind, KIND | JobKind::UpdateKubeletPki);
-        let Some(job) = node.open_jobs().filter(certifies).min_by_key(|job| job.is_certified) else { return Ok(false) };
-        if let Some(problem) = self.why_kubelet_is_not_repaired(node) {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem });
-        } else if job.is_certified {
-            return Err(Refusal::full(msg::kubelet_certificates_per_repair(), 1));
-        }
-        let job = job.id.clone();
-        self.nodes.get_mut(id).and_then(|node| node.job_mut(&job)).into_iter().for_each(|job| job.is_certified = true);
-        self.changes.push(crate::Change::Node(id.clone()));
-        Ok(true)
     }
 }

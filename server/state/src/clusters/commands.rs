@@ -1,6 +1,7 @@
 //! State machine commands for clusters.
 
 pub(crate) mod create_cluster;
+pub(crate) mod pause;
 pub(crate) mod update_cluster;
 
 use muster_model::condition::ConditionStatus;

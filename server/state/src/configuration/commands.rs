@@ -4,7 +4,10 @@ use muster_model::{configuration::difference::Difference, facts::LIST_MAX};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Change, ClusterId, Reason, Refusal, State, limits, maintenance::record::Stage, message::msg, state::Context,
+    Change, ClusterId, Reason, Refusal, State, limits,
+    maintenance::record::{Publication, Stage},
+    message::msg,
+    state::Context,
 };
 
 /// Records the leader's progress in writing a cluster's new configuration to kubeadm's ConfigMaps.
@@ -18,24 +21,6 @@ pub struct RecordPublication {
     pub run: u64,
     /// Whether the ConfigMap update is still waiting, has succeeded or has failed.
     pub result: Publication,
-}
-
-/// The progress of writing a cluster's new configuration to kubeadm's ConfigMaps.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Publication {
-    /// The ConfigMap update has not finished. Contains a description of what it is waiting for,
-    /// which is initially empty.
-    Waiting(String),
-    /// kubeadm's ConfigMaps contain the new configuration, and kube-proxy is running with it.
-    Done,
-    /// The update failed with this error, and kubeadm's ConfigMaps keep the previous configuration.
-    Failed(String),
-}
-
-impl Default for Publication {
-    fn default() -> Self {
-        Self::Waiting(String::new())
-    }
 }
 
 impl RecordPublication {

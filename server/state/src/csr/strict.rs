@@ -155,19 +155,6 @@ impl State {
             .and_then(|all| all.iter().find(|seen| seen.uid == uid && seen.token == judgement.token));
         seen.map(|seen| seen.hold).unwrap_or_default()
     }
-
-    /// Cancels the pending approval of every CSR that was submitted with the bootstrap token
-    /// `token`. Called when a user revokes the token. Returns `true` if any CSR was waiting.
-    pub(crate) fn end_holds(&mut self, token: &TokenId) -> bool {
-        let of_nodes = self.nodes.values_mut().flat_map(|node| &mut node.requests);
-        let of_lines = self.bootstrap_tokens.get_mut(token).into_iter().flat_map(|token| &mut token.requests);
-        let held = of_nodes.chain(of_lines).filter(|seen| seen.token.as_ref() == Some(token) && seen.hold.is_waiting());
-        let mut any = false;
-        for seen in held {
-            (seen.hold, any) = (Hold::NotHeld, true);
-        }
-        any
-    }
 }
 
 impl BootstrapToken {

@@ -1,7 +1,7 @@
 //! Counts the unavailable nodes of each pool against its `maxUnavailable`, and finds the maintenance
 //! domain that is in use.
 
-use super::{Blocker, Disruption, Override, Rule};
+use super::{Blocker, Disruption, Override, Rule, avoids_mutual_waits};
 use crate::{
     NodeName, State,
     maintenance::record::Cycle,
@@ -246,14 +246,40 @@ impl State {
         Some(Blocker::Waiting(msg::other_pool_is_empty(&cluster.spec.pools.get(emptied)?.name)))
     }
 
+    /// Checks whether `node` keeps its maintenance domain in use.
+    pub fn holds_domain(&self, cluster: &Cluster, node: &Node) -> bool {
+        let awaits_rollout = || node.is_control_plane() && !node.has_joined() && self.yields_domain(cluster);
+        cluster.availability(node).holds_slot() && !awaits_rollout()
+    }
+
+    /// Returns the names without a node that keep a maintenance domain in use, each with that domain.
+    pub fn vacant_domains<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = (&'a NodeName, Domain<'a>)> {
+        let awaits_rollout = |place: &Place| {
+            cluster.spec.pool(&place.pool).is_some_and(|pool| pool.role == Role::ControlPlane)
+                && self.yields_domain(cluster)
+        };
+        let awaited = self.vacant_places(cluster).filter(move |(_, place)| !awaits_rollout(place));
+        awaited.map(|(name, place)| (name, place.domain()))
+    }
+
+    /// Checks whether no control plane can begin its join until the running rollout has come further.
+    pub fn rollout_holds_joins(&self, cluster: &Cluster) -> bool {
+        cluster.maintenance.running().is_some() && self.why_control_planes_wait(cluster).is_some()
+    }
+
+    /// Checks whether an absent control plane leaves its domain to the rollout that holds its join back.
+    fn yields_domain(&self, cluster: &Cluster) -> bool {
+        avoids_mutual_waits() && self.rollout_holds_joins(cluster)
+    }
+
     /// Checks [`Rule::Domain`].
     pub(super) fn other_busy_domain(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = Some(cluster.domain_of(node)).filter(|domain| *domain != Domain::Cluster)?;
-        let is_busy = |it: &&Node| cluster.domain_of(it) != own && cluster.availability(it).holds_slot();
+        let is_busy = |it: &&Node| cluster.domain_of(it) != own && self.holds_domain(cluster, it);
         let of_node = self.nodes_of(&cluster.id).find(is_busy).map(|it| (it.label(), cluster.domain_of(it)));
         let of_place = || {
-            let (name, place) = self.vacant_places(cluster).find(|(_, place)| place.domain() != own)?;
-            Some((name.to_string(), place.domain()))
+            let (name, domain) = self.vacant_domains(cluster).find(|(_, domain)| *domain != own)?;
+            Some((name.to_string(), domain))
         };
         let ((name, domain), key) = (of_node.or_else(of_place)?, &cluster.spec.maintenance_domain);
         Some(Blocker::Waiting(match domain {

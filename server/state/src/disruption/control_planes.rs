@@ -1,42 +1,17 @@
 //! The rules that keep a cluster's control planes from being disrupted at the same time.
-//!
-//! The control plane lock is not stored: a node holds it while it has an unfinished job of a kind that
-//! requires [`LockKind::ControlPlane`]. Quarantining (`LockNode`) or removing the node also releases it.
 
 use muster_model::claim;
 
-use super::Blocker;
+use super::{Blocker, avoids_mutual_waits};
 use crate::{
-    ClusterId, NodeId, State,
+    State,
     maintenance::record::Step,
-    message::{Message, msg},
-    nodes::derive_phase::lost_membership,
-    record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node, WatchedMember},
+    message::msg,
+    nodes::control_planes::why_down_except,
+    record::{Cluster, JobKind, LockKind, Node, WatchedMember},
 };
 
 impl State {
-    /// Returns all nodes of a cluster that were approved as control-plane nodes.
-    pub fn control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
-        self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id))
-    }
-
-    /// Returns the open job that holds the cluster's control plane lock, if any.
-    pub fn exclusive_job<'a>(&'a self, cluster: &'a ClusterId) -> Option<&'a Job> {
-        let mut open = self.control_planes(cluster).flat_map(Node::open_jobs);
-        open.find(|job| job.kind.lock() == Some(LockKind::ControlPlane))
-    }
-
-    /// Returns a cluster's lock of any kind, including the control plane lock, which is derived
-    /// from open jobs.
-    pub fn lock(&self, cluster: &Cluster, kind: LockKind) -> ClusterLock {
-        match self.exclusive_job(&cluster.id).filter(|_| kind == LockKind::ControlPlane) {
-            Some(job) => {
-                ClusterLock { holder: Some(job.node.clone()), since_ms: job.created_ms, ..ClusterLock::default() }
-            }
-            None => cluster.lock(kind),
-        }
-    }
-
     /// Checks [`Rule::Exclusion`](super::Rule::Exclusion) for `node`.
     pub(super) fn busy_control_plane(&self, cluster: &Cluster, node: Option<&Node>, now_ms: u64) -> Option<Blocker> {
         if let Some(job) = self.exclusive_job(&cluster.id) {
@@ -69,7 +44,7 @@ impl State {
             && cluster.etcd.as_ref().is_some_and(|view| view.is_current())
             && self.member_of(node).is_some_and(|own| !own.counts_towards_quorum());
         // A reboot without a drain can begin during a peer's maintenance. Neither could then start its next job.
-        let waits_for_this_node = |peer: &Node| is_between_jobs(node) && is_between_jobs(peer);
+        let waits_for_this_node = |peer: &Node| avoids_mutual_waits() && is_between_jobs(node) && is_between_jobs(peer);
         let is_awaited =
             |peer: &Node| (!removes_failed_member || peer.maintenance.removal.is_some()) && !waits_for_this_node(peer);
         let of_nodes = others.find_map(|other| match other.has_joined() {
@@ -82,16 +57,6 @@ impl State {
             false => (!other.has_stopped() && node.why_not_back().is_none()).then(|| Blocker::Joining(other.label())),
         });
         of_nodes.or(joiner.map(Blocker::Joining)).or_else(|| self.unhealthy_etcd_member(cluster, node))
-    }
-
-    /// Recomputes the status of all nodes in a cluster after a job has started or ended on `node`.
-    /// Does nothing unless `node` is a control-plane node and the job needs a lock.
-    pub(crate) fn refresh_if_exclusive(&mut self, kind: JobKind, node: &NodeId) {
-        let node = self.nodes.get(node).filter(|node| node.is_control_plane());
-        let place = node.and_then(Node::placement).filter(|_| kind.lock().is_some());
-        if let Some(cluster) = place.map(|place| place.cluster.clone()) {
-            self.refresh_cluster(&cluster);
-        }
     }
 
     /// Returns [`Blocker::Down`] if an etcd member other than the node's own is unhealthy or not a
@@ -115,7 +80,7 @@ fn tolerated_pods(node: &Node, peer: &Node) -> Vec<String> {
     let mut pods = node.stopped_pods().to_vec();
     // Nothing repairs a leaving peer, and its removal waits until this node is back.
     let awaits_removal = peer.maintenance.removal.as_ref().is_some_and(|removal| !removal.is_final);
-    if awaits_removal && node.why_not_back().is_some() {
+    if avoids_mutual_waits() && awaits_removal && node.why_not_back().is_some() {
         pods.extend(peer.stopped_pods().iter().filter(|pod| *pod != "etcd").cloned());
     }
     pods
@@ -126,37 +91,4 @@ fn is_between_jobs(node: &Node) -> bool {
     let own = &node.maintenance;
     let is_working = own.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Working);
     is_working && own.removal.is_none() && own.failure.is_none() && node.maintenance_job().is_none()
-}
-
-/// Returns why the node's agent cannot be given this kind of job now, if there is a reason.
-pub fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
-    if node.locked.is_some() || !node.has_verified_key() {
-        return Some(msg::locked_or_unverified());
-    }
-    if node.attached.is_none() || node.is_switched_off() {
-        return Some(msg::agent_not_connected());
-    }
-    (!node.job_kinds.contains(kind)).then(msg::agent_too_old)
-}
-
-/// Returns why a joined control-plane node counts as down, or `None` if it is up. A NotReady Node
-/// alone does not mean down, because static Pods run without a network plugin.
-pub(crate) fn why_down(node: &Node) -> Option<Message> {
-    why_down_except(node, &[])
-}
-
-/// Like [`why_down`], but ignores the static Pods in `ignored`. A component that is stopped on 2 nodes
-/// must not make each block the other's fix.
-fn why_down_except(node: &Node, ignored: &[String]) -> Option<Message> {
-    if node.locked.is_some() || !node.has_verified_key() {
-        return Some(msg::locked_or_unverified());
-    }
-    if node.disconnection().is_some() || node.is_switched_off() {
-        return Some(msg::agent_disconnected());
-    }
-    if node.lacks_kubelet() || lost_membership(node).is_some() {
-        return Some(msg::kubelet_not_running());
-    }
-    let stopped = node.preflight.as_ref()?.stopped_pods.iter().find(|pod| !ignored.contains(pod))?;
-    Some(msg::static_pod_not_running(&claim::word(stopped)))
 }

@@ -1,18 +1,29 @@
 //! State machine commands for enrolment.
 
 pub(crate) mod approve_node;
+pub(crate) mod device_keys;
 pub(crate) mod enrol;
+pub(crate) mod queue;
+pub(crate) mod removed_nodes;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::{
+    duplicate_hardware::are_two_machines,
+    node_tokens::{NodeToken, NodeTokens},
+};
 use crate::{
     Bytes, CLOCK_TOLERANCE_MS, ClusterId, Digest, NodeId, NodeName, Reason, Refusal, State, TokenId,
-    facts::Selector,
+    facts::{Facts, Selector},
+    index::HardwareId,
     limits,
     message::{Message, msg},
     nodes::commands::lock_as_copied,
     record::{
-        ApprovalStatus, BootstrapTokenState, Certificate, EnrolmentToken, NextIdentity, TokenStatus, VerifiedDeviceKey,
+        ApprovalStatus, BootstrapTokenState, Certificate, EnrolmentToken, NextIdentity, Node, TokenStatus,
+        VerifiedDeviceKey,
     },
     state::{Change, Context},
 };
@@ -360,5 +371,87 @@ impl RevokeToken {
         state.request_backup();
         state.changes.push(Change::Other);
         Ok(())
+    }
+}
+
+/// The maximum size of `Node::other_than`, the set of nodes known to be different machines despite
+/// matching hardware identifiers. A real machine needs 1 or 2 entries, but an unapproved client may
+/// report the identifiers of many nodes.
+const OTHER_THAN_MAX: usize = 16;
+
+impl State {
+    /// Returns the pending machines that share a hardware identifier with `facts` and may be the
+    /// same machine, ordered by ID.
+    pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
+        // This runs at every hello, and usually no machine is pending.
+        let marks = self.index.has_claims().then(|| HardwareId::of(facts)).into_iter().flatten();
+        let ids: BTreeSet<&NodeId> = marks.flat_map(|mark| self.index.pending_with(&mark)).collect();
+        ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
+    }
+
+    /// Emits a warning event if the node has the same machine-id as another.
+    pub(crate) fn warn_of_machine_id(&mut self, id: &NodeId) {
+        if let Some(warning) = self.nodes.get(id).and_then(|node| self.shared_machine_id(node)) {
+            self.node_event(true, Reason::DuplicateHardware, warning, id);
+        }
+    }
+
+    /// Records that a node's agent has responded. This proves that any pending machine with the
+    /// same hardware identifiers is a different machine.
+    pub(crate) fn record_probe_answer(&mut self, id: &NodeId) {
+        for waiting in self.wake_waiting_like(id) {
+            let machine = self.nodes.get_mut(&waiting).filter(|it| it.other_than.len() < OTHER_THAN_MAX);
+            machine.into_iter().for_each(|machine| machine.other_than.extend([id.clone()]));
+        }
+    }
+
+    /// Notifies the watchers of pending machines that share a node's hardware identifiers, because
+    /// the status of those machines depends on whether the node is connected. Returns their IDs.
+    pub(crate) fn wake_waiting_like(&mut self, id: &NodeId) -> Vec<NodeId> {
+        let like = self.nodes.get(id).into_iter().flat_map(|node| self.waiting_like(&node.facts));
+        let like: Vec<NodeId> = like.map(|machine| machine.id.clone()).collect();
+        self.changes.extend(like.iter().cloned().map(Change::Node));
+        like
+    }
+
+    /// Records that a node name was used in a cluster, so that it is never assigned automatically
+    /// to another machine.
+    pub(crate) fn remember_name(&mut self, cluster: &ClusterId, name: &NodeName) {
+        let Some(cluster) = self.clusters.get_mut(cluster) else { return };
+        let past = &mut cluster.past_names;
+        if past.names.len() < limits::PAST_NAMES_MAX {
+            past.names.insert(name.clone());
+        } else if !past.names.contains(name) {
+            past.incomplete = true;
+        }
+    }
+
+    /// Stores the tokens of nodes that have not enrolled and still need one. The caller must have
+    /// validated the tokens.
+    pub(crate) fn store_node_tokens(&mut self, cluster: &ClusterId, given: NodeTokens, context: Context) {
+        if given.tokens.is_empty() {
+            return;
+        }
+        let mut live = self.live_node_tokens(cluster, context.now_ms);
+        let named = self.clusters.get(cluster).into_iter().flat_map(|cluster| cluster.spec.named_nodes());
+        let pools: BTreeMap<_, _> = named.map(|(pool, node)| (node.name.clone(), pool.name.clone())).collect();
+        for NodeToken { node, id, key_sha256 } in given.tokens {
+            let pool = pools.get(&node).cloned();
+            let earlier = live.remove(&node).unwrap_or_default();
+            let is_here = self.node_named(cluster, &node).is_some();
+            let Some(pool) = pool.filter(|_| !is_here && (earlier.is_empty() || given.replace)) else { continue };
+            for earlier in earlier {
+                let text = msg::token_replaced(&earlier, &node);
+                self.event(false, Reason::TokenRevoked, text, Some(cluster.clone()), None);
+                if let Some(token) = self.enrolment_tokens.get_mut(&earlier) {
+                    token.revoked_ms = Some(context.now_ms);
+                }
+            }
+            let (node_name, selector, ttl_ms) = (Some(node), Selector::default(), given.ttl_ms);
+            let (cluster, of_pool) = (cluster.clone(), pool.clone());
+            let token =
+                CreateEnrolmentToken { id, key_sha256, cluster, pool: of_pool, node_name, selector, ttl_ms, uses: 1 };
+            token.insert(pool, self, context);
+        }
     }
 }

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_model::facts::uuid_key;
 
 use crate::{
-    Change, NodeId, Reason, State,
+    State,
     facts::Facts,
     index::HardwareId,
     message::{Message, ToMessage, msg},
@@ -126,15 +126,6 @@ impl State {
         found.into_values().collect()
     }
 
-    /// Returns the pending machines that share a hardware identifier with `facts` and may be the
-    /// same machine, ordered by ID.
-    pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
-        // This runs at every hello, and usually no machine is pending.
-        let marks = self.index.has_claims().then(|| HardwareId::of(facts)).into_iter().flatten();
-        let ids: BTreeSet<&NodeId> = marks.flat_map(|mark| self.index.pending_with(&mark)).collect();
-        ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
-    }
-
     /// Returns the existing node that shares a hardware identifier with the pending `machine`. If
     /// there is none, falls back to a node that was restored from a backup and has the machine's
     /// suggested name. Returns `None` if the machine is not pending.
@@ -206,37 +197,7 @@ impl State {
         let other = all.filter(|other| other.has_verified_key()).find(|other| other.id != node.id)?;
         Some(msg::machine_id_shared(&other.label()))
     }
-
-    /// Emits a warning event if the node has the same machine-id as another.
-    pub(crate) fn warn_of_machine_id(&mut self, id: &NodeId) {
-        if let Some(warning) = self.nodes.get(id).and_then(|node| self.shared_machine_id(node)) {
-            self.node_event(true, Reason::DuplicateHardware, warning, id);
-        }
-    }
-
-    /// Records that a node's agent has responded. This proves that any pending machine with the
-    /// same hardware identifiers is a different machine.
-    pub(crate) fn record_probe_answer(&mut self, id: &NodeId) {
-        for waiting in self.wake_waiting_like(id) {
-            let machine = self.nodes.get_mut(&waiting).filter(|it| it.other_than.len() < OTHER_THAN_MAX);
-            machine.into_iter().for_each(|machine| machine.other_than.extend([id.clone()]));
-        }
-    }
-
-    /// Notifies the watchers of pending machines that share a node's hardware identifiers, because
-    /// the status of those machines depends on whether the node is connected. Returns their IDs.
-    pub(crate) fn wake_waiting_like(&mut self, id: &NodeId) -> Vec<NodeId> {
-        let like = self.nodes.get(id).into_iter().flat_map(|node| self.waiting_like(&node.facts));
-        let like: Vec<NodeId> = like.map(|machine| machine.id.clone()).collect();
-        self.changes.extend(like.iter().cloned().map(Change::Node));
-        like
-    }
 }
-
-/// The maximum size of `Node::other_than`, the set of nodes known to be different machines despite
-/// matching hardware identifiers. A real machine needs 1 or 2 entries, but an unapproved client may
-/// report the identifiers of many nodes.
-const OTHER_THAN_MAX: usize = 16;
 
 impl Node {
     /// Checks whether the node is a disconnected, unlocked worker whose machine may re-enrol with

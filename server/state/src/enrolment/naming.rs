@@ -8,9 +8,8 @@
 use muster_model::naming::{HOSTNAME, NAME_MAX, NameError, NamePattern, Source};
 
 use crate::{
-    ClusterId, Digest, NodeName, State,
+    Digest, NodeName, State,
     facts::Facts,
-    limits,
     message::{Message, ToMessage, msg},
     record::{Admission, ApprovalStatus, Cluster, Node, Origin, Pool, TokenStatus},
 };
@@ -132,18 +131,6 @@ impl State {
         match self.claimed_name(cluster, Some(pool), &machine.identity.key, &machine.facts) {
             ClaimedName::Given(_) => None,
             ClaimedName::Offered(_, why) | ClaimedName::Refused(why) => Some(why),
-        }
-    }
-
-    /// Records that a node name was used in a cluster, so that it is never assigned automatically
-    /// to another machine.
-    pub(crate) fn remember_name(&mut self, cluster: &ClusterId, name: &NodeName) {
-        let Some(cluster) = self.clusters.get_mut(cluster) else { return };
-        let past = &mut cluster.past_names;
-        if past.names.len() < limits::PAST_NAMES_MAX {
-            past.names.insert(name.clone());
-        } else if !past.names.contains(name) {
-            past.incomplete = true;
         }
     }
 }

@@ -3,13 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_model::{Admission, ClusterSpec, Selector};
+use muster_model::{Admission, ClusterSpec};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ClusterId, Digest, NodeName, Reason, Refusal, State, TokenId, command::CreateEnrolmentToken, limits, message::msg,
-    record::TokenStatus, state::Context,
-};
+use crate::{ClusterId, Digest, NodeName, Refusal, State, TokenId, limits, message::msg, record::TokenStatus};
 
 /// Enrolment tokens for pools with `admission: bound`, in which each listed node needs its own
 /// token. Nodes that have already enrolled get no token.
@@ -66,34 +63,5 @@ impl State {
             return Err(Refusal::Full { what: msg::enrolment_tokens(), limit: limit as u64 });
         }
         Ok(())
-    }
-
-    /// Stores the tokens of nodes that have not enrolled and still need one. The caller must have
-    /// validated the tokens.
-    pub(crate) fn store_node_tokens(&mut self, cluster: &ClusterId, given: NodeTokens, context: Context) {
-        if given.tokens.is_empty() {
-            return;
-        }
-        let mut live = self.live_node_tokens(cluster, context.now_ms);
-        let named = self.clusters.get(cluster).into_iter().flat_map(|cluster| cluster.spec.named_nodes());
-        let pools: BTreeMap<_, _> = named.map(|(pool, node)| (node.name.clone(), pool.name.clone())).collect();
-        for NodeToken { node, id, key_sha256 } in given.tokens {
-            let pool = pools.get(&node).cloned();
-            let earlier = live.remove(&node).unwrap_or_default();
-            let is_here = self.node_named(cluster, &node).is_some();
-            let Some(pool) = pool.filter(|_| !is_here && (earlier.is_empty() || given.replace)) else { continue };
-            for earlier in earlier {
-                let text = msg::token_replaced(&earlier, &node);
-                self.event(false, Reason::TokenRevoked, text, Some(cluster.clone()), None);
-                if let Some(token) = self.enrolment_tokens.get_mut(&earlier) {
-                    token.revoked_ms = Some(context.now_ms);
-                }
-            }
-            let (node_name, selector, ttl_ms) = (Some(node), Selector::default(), given.ttl_ms);
-            let (cluster, of_pool) = (cluster.clone(), pool.clone());
-            let token =
-                CreateEnrolmentToken { id, key_sha256, cluster, pool: of_pool, node_name, selector, ttl_ms, uses: 1 };
-            token.insert(pool, self, context);
-        }
     }
 }

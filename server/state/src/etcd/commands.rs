@@ -4,12 +4,12 @@ pub(crate) mod observe_etcd;
 
 use serde::{Deserialize, Serialize};
 
+use super::{check_removal, left_behind};
 use crate::{
-    ClusterId, Reason, Refusal, State,
+    ClusterId, NodeId, Reason, Refusal, State,
     disruption::{Blocker, Disruption, Override, rules},
-    etcd::{check_removal, left_behind},
     message::{Message, ToMessage, msg},
-    record::{EtcdRemoval, LockKind, Node},
+    record::{EtcdRemoval, JobState, LockKind, Node},
     state::Context,
 };
 
@@ -137,4 +137,49 @@ pub(crate) fn schedule_removal(
     let Some(view) = view.filter(|view| view.removal(member).is_none()) else { return false };
     view.removals.push(EtcdRemoval { member: member.to_owned(), by_user, since_ms: context.now_ms });
     true
+}
+
+impl State {
+    /// Returns the control planes that have begun to join, but cannot be added to etcd because their quota would
+    /// be too small. The rollout that raises it would wait for them.
+    pub(crate) fn joins_without_space(&self) -> impl Iterator<Item = &Node> {
+        let clusters = self.clusters.values().filter(|cluster| cluster.why_learner_lacks_space().is_some());
+        clusters.flat_map(move |cluster| {
+            let holder = cluster.lock(LockKind::EtcdJoin).holder;
+            self.control_planes(&cluster.id).filter(move |node| {
+                let step = node.current_step().filter(|step| step.state == JobState::Waiting && step.failures == 0);
+                step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin))
+                    && holder.as_ref() != Some(&node.id)
+                    && self.former_member(node).is_none()
+            })
+        })
+    }
+
+    /// Ends the attempts of the [`Self::joins_without_space`]. Their next ones get the new configuration.
+    pub(crate) fn withdraw_joins_without_space(&mut self) {
+        for id in self.joins_without_space().map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+            self.forget_join(&id);
+            self.node_event(true, Reason::StepFailed, msg::join_withdrawn_for_space(), &id);
+        }
+    }
+
+    /// Keeps the `etcd-join` lock held until a new etcd member list shows no learner. Call this if
+    /// the join of `holder` ended before its etcd member became a voter. `abandoned` means that
+    /// `holder` was reset or removed.
+    pub(crate) fn want_etcd_evidence(&mut self, cluster: &ClusterId, holder: &NodeId, abandoned: bool) {
+        let last_event = self.last_event;
+        let Some(record) = self.clusters.get_mut(cluster) else { return };
+        let is_elsewhere = record.spec.has_external_etcd();
+        let lock = record.locks.get_mut(&LockKind::EtcdJoin);
+        if let Some(lock) = lock.filter(|lock| lock.holder.as_ref() == Some(holder)) {
+            if is_elsewhere {
+                // With external etcd, the holder cannot have left a member behind.
+                lock.holder = None;
+                return;
+            }
+            lock.etcd_check_requested = true;
+            lock.evidence_after = last_event;
+            lock.abandoned = abandoned;
+        }
+    }
 }

@@ -1,18 +1,26 @@
 //! State machine commands for etcd backup.
 
+pub(crate) mod identity;
+pub(crate) mod pins;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_model::{JobArgument, restore::SnapshotJob};
 use serde::{Deserialize, Serialize};
 
-use super::is_snapshot_id;
+use super::{HOUR_MS, is_snapshot_id};
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
+    conflict::NewWork,
     jobs::commands::check_agent_supports,
     message::{Message, msg},
     record::{Cluster, DiscardedSnapshot, Job, JobInput, JobKind, Snapshot, SnapshotContent, SnapshotKey},
     state::Context,
 };
+
+const DAY_MS: u64 = 24 * HOUR_MS;
+/// The number of a cluster's newest snapshots that are kept regardless of age.
+const NEWEST_KEPT: usize = 6;
 
 /// Requests an etcd snapshot from a control-plane node. If an earlier snapshot was requested but
 /// never arrived, it is recorded as failed.
@@ -184,4 +192,52 @@ impl ReleaseSnapshot {
         state.event(true, Reason::SecretsReleased, text, Some(cluster), node);
         Ok(())
     }
+}
+
+impl State {
+    /// Prunes the snapshots of cluster `id` by age. Then, while the snapshots of all clusters
+    /// exceed `ceiling` bytes in total, drops the oldest of the cluster that uses the most space.
+    /// Suspect snapshots go first, and no good one expires while a cluster's data has changed.
+    pub(crate) fn prune_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
+        let bytes = |cluster: &Cluster| cluster.snapshots.kept.iter().map(|it| it.content.bytes).sum::<u64>();
+        loop {
+            let by_age = self.clusters.get(id).and_then(|cluster| {
+                let mut may_go = self
+                    .prunable_snapshots(cluster)
+                    .filter(|it| it.suspect || NewWork::SnapshotExpiry.may_start(cluster, None));
+                Some((cluster.id.clone(), may_go.find(|it| !is_retained(it, &cluster.snapshots.kept, now_ms))?.number))
+            });
+            let by_size = || {
+                let oldest =
+                    self.clusters.values().filter_map(|it| Some((it, self.prunable_snapshots(it).next()?.number)));
+                let (cluster, number) = oldest.max_by_key(|(cluster, _)| bytes(cluster))?;
+                (self.clusters.values().map(bytes).sum::<u64>() > ceiling).then(|| (cluster.id.clone(), number))
+            };
+            let Some((from, number)) = by_age.or_else(by_size) else { return };
+            if let Some(cluster) = self.clusters.get_mut(&from) {
+                cluster.snapshots.retain(|snapshot| snapshot.number != number);
+            }
+            self.changes.push(Change::Cluster(from));
+        }
+    }
+
+    fn prunable_snapshots<'a>(&self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Snapshot> + use<'a> {
+        let staying = self.protected_snapshots(cluster);
+        let suspect = cluster.snapshots.kept.iter().filter(|it| it.suspect);
+        suspect.chain(cluster.snapshots.good()).filter(move |it| staying.iter().all(|stays| stays.number != it.number))
+    }
+}
+
+/// Checks whether the retention policy keeps a snapshot: it is one of the newest, the last of its
+/// hour within the past day, or the last of its day (UTC) within the past week. A snapshot without
+/// quorum displaces no other, and is kept for a week, because it can undo a restore. A suspect
+/// snapshot displaces only other suspect ones.
+fn is_retained(snapshot: &Snapshot, all: &[Snapshot], now_ms: u64) -> bool {
+    let displaces = |other: &&Snapshot| !other.without_quorum && (snapshot.suspect || !other.suspect);
+    let later = || all.iter().filter(|other| other.number > snapshot.number).filter(displaces);
+    let is_last_of = |span_ms: u64| later().all(|other| other.taken_ms / span_ms != snapshot.taken_ms / span_ms);
+    let age_ms = now_ms.saturating_sub(snapshot.taken_ms);
+    later().count() < NEWEST_KEPT
+        || (age_ms < DAY_MS && is_last_of(HOUR_MS))
+        || (age_ms < 7 * DAY_MS && (is_last_of(DAY_MS) || snapshot.without_quorum))
 }

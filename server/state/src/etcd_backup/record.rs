@@ -6,8 +6,11 @@ use std::collections::BTreeSet;
 use muster_model::etcd::DataIdentity;
 use serde::{Deserialize, Serialize};
 
-use crate::record::{Cluster, Generation, Pin, SealedSecret};
-use crate::{Digest, NodeName, message::Message};
+use crate::{
+    Digest, NodeName,
+    message::Message,
+    record::{Cluster, Generation, SealedSecret},
+};
 
 /// The etcd snapshots of one cluster. Times are in Unix milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,4 +139,14 @@ impl Snapshots {
         let mut keys = self.kept.iter_mut().map(|snapshot| &mut snapshot.key).chain(&mut self.pending);
         keys.find(|key| key.id == id).map(|key| &mut key.secret)
     }
+}
+
+/// The reason why a snapshot is pinned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum Pin {
+    /// A user has pinned it.
+    User,
+    /// It was taken before the cluster's last Kubernetes upgrade.
+    Upgrade,
 }

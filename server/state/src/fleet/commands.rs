@@ -1,19 +1,23 @@
 //! State machine commands for the fleet as a whole.
 
+pub(crate) mod backups;
+pub(crate) mod restore;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{restore::invalidated_identity, secrets::SecretName};
+use super::secrets::SecretName;
 use crate::{
     Bytes, CLOCK_TOLERANCE_MS, Digest, FleetId, NodeId, PauseReason, Reason, Refusal, State, limits,
     message::{Message, msg},
     nodes::commands::control_plane_cluster,
-    record::{Certificate, Fleet, Node, PreviousCas, SealedSecret, ServerStatus},
+    record::{Certificate, Fleet, Node, PreviousCas, RestoreKeys, SealedSecret, ServerStatus},
     state::{Change, Context},
     version::Version,
 };
+use restore::invalidated_identity;
 
 /// Initialises the fleet with its ID, its CAs and its first data key. Succeeds only once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -320,6 +324,44 @@ impl State {
         let waits = |key| self.node_of_key(key).and_then(Node::pending_from).is_some();
         (now_ms.saturating_sub(rollback.proved_ms) < WARNING_SHOWN_MS || rollback.keys.iter().any(waits))
             .then(msg::data_rolled_back)
+    }
+
+    /// Returns a mutable reference to the named secret.
+    pub(crate) fn secret_mut(&mut self, name: &SecretName) -> Option<&mut SealedSecret> {
+        match name {
+            SecretName::FleetKey(role) => self.fleet.as_mut()?.keys.get_mut(role),
+            SecretName::ClusterKey(cluster, name) => self.clusters.get_mut(cluster)?.keys.get_mut(name),
+            SecretName::CertificateKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.certificate_key),
+            SecretName::FileHashKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.file_hash_key),
+            SecretName::Credentials(cluster) => Some(&mut self.clusters.get_mut(cluster)?.credentials.as_mut()?.secret),
+            SecretName::StandbyKey(cluster, key) => {
+                Some(&mut self.clusters.get_mut(cluster)?.pki.rotation.as_mut()?.keys.get_mut(key)?.standby.private)
+            }
+            SecretName::RestoreKey(cluster, key) => match &mut self.clusters.get_mut(cluster)?.restore.as_mut()?.keys {
+                RestoreKeys::Pending(keys) => Some(&mut keys.pairs.get_mut(key)?.private),
+                RestoreKeys::Kept | RestoreKeys::Replaced => None,
+            },
+            SecretName::OidcClient(name) => self.issuers.get_mut(name)?.client_secret.as_mut(),
+            SecretName::Bmc(cluster, name) => {
+                Some(&mut self.clusters.get_mut(cluster)?.machines.get_mut(name)?.bmc.as_mut()?.credentials)
+            }
+            SecretName::Addon(cluster, name) => {
+                let mut addons = self.clusters.get_mut(cluster)?.addons.iter_mut();
+                Some(&mut addons.find(|addon| addon.name == *name)?.content.secret)
+            }
+            SecretName::ManagedFiles(cluster, number) => {
+                self.clusters.get_mut(cluster)?.configuration.generation_mut(*number)?.files.as_mut()
+            }
+            SecretName::SnapshotKey(cluster, id) => self.clusters.get_mut(cluster)?.snapshots.secret_mut(id),
+            SecretName::SnapshotFiles(cluster, number) => {
+                let mut retained = self.clusters.get_mut(cluster)?.snapshots.generations.iter_mut();
+                retained.find(|generation| generation.number == *number)?.files.as_mut()
+            }
+            SecretName::BootstrapToken(cluster, token) => {
+                let token = self.bootstrap_tokens.get_mut(token).filter(|token| token.cluster == *cluster)?;
+                Some(&mut token.secret)
+            }
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterId, Refusal, State, TokenId,
     message::{Message, ToMessage, msg},
-    record::{RestoreKeys, SealedSecret},
+    record::SealedSecret,
 };
 
 /// The name of an encrypted secret. The name and the secret's revision are part of the encryption's
@@ -129,44 +129,6 @@ impl State {
             Some(secret) => {
                 let problem = msg::data_key_gone(&secret.sealed.epoch);
                 Err(Refusal::Epoch(problem))
-            }
-        }
-    }
-
-    /// Returns a mutable reference to the named secret.
-    pub(crate) fn secret_mut(&mut self, name: &SecretName) -> Option<&mut SealedSecret> {
-        match name {
-            SecretName::FleetKey(role) => self.fleet.as_mut()?.keys.get_mut(role),
-            SecretName::ClusterKey(cluster, name) => self.clusters.get_mut(cluster)?.keys.get_mut(name),
-            SecretName::CertificateKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.certificate_key),
-            SecretName::FileHashKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.file_hash_key),
-            SecretName::Credentials(cluster) => Some(&mut self.clusters.get_mut(cluster)?.credentials.as_mut()?.secret),
-            SecretName::StandbyKey(cluster, key) => {
-                Some(&mut self.clusters.get_mut(cluster)?.pki.rotation.as_mut()?.keys.get_mut(key)?.standby.private)
-            }
-            SecretName::RestoreKey(cluster, key) => match &mut self.clusters.get_mut(cluster)?.restore.as_mut()?.keys {
-                RestoreKeys::Pending(keys) => Some(&mut keys.pairs.get_mut(key)?.private),
-                RestoreKeys::Kept | RestoreKeys::Replaced => None,
-            },
-            SecretName::OidcClient(name) => self.issuers.get_mut(name)?.client_secret.as_mut(),
-            SecretName::Bmc(cluster, name) => {
-                Some(&mut self.clusters.get_mut(cluster)?.machines.get_mut(name)?.bmc.as_mut()?.credentials)
-            }
-            SecretName::Addon(cluster, name) => {
-                let mut addons = self.clusters.get_mut(cluster)?.addons.iter_mut();
-                Some(&mut addons.find(|addon| addon.name == *name)?.content.secret)
-            }
-            SecretName::ManagedFiles(cluster, number) => {
-                self.clusters.get_mut(cluster)?.configuration.generation_mut(*number)?.files.as_mut()
-            }
-            SecretName::SnapshotKey(cluster, id) => self.clusters.get_mut(cluster)?.snapshots.secret_mut(id),
-            SecretName::SnapshotFiles(cluster, number) => {
-                let mut retained = self.clusters.get_mut(cluster)?.snapshots.generations.iter_mut();
-                retained.find(|generation| generation.number == *number)?.files.as_mut()
-            }
-            SecretName::BootstrapToken(cluster, token) => {
-                let token = self.bootstrap_tokens.get_mut(token).filter(|token| token.cluster == *cluster)?;
-                Some(&mut token.secret)
             }
         }
     }

@@ -3,7 +3,7 @@
 
 use super::record::PossibleMember;
 use crate::{
-    ClusterId, PauseReason, State,
+    PauseReason, State,
     enrolment::duplicate_hardware::are_alike,
     etcd::{addresses, is_at},
     facts::Facts,
@@ -11,10 +11,6 @@ use crate::{
     message::{Message, msg},
     record::{Cluster, JobKind, JobState, LockKind, Node, WatchedMember},
 };
-
-/// The maximum number of removed control planes that a cluster remembers. Entries end when etcd is
-/// observed without them, so the limit matters only for an etcd that is never observed.
-const REMOVED_MEMBERS_MAX: usize = 64;
 
 impl PossibleMember {
     fn matches(&self, watched: &WatchedMember) -> bool {
@@ -25,7 +21,7 @@ impl PossibleMember {
     }
 
     /// Returns why the machine may be a member, or `None` if etcd was observed without it.
-    fn evidence(&self, cluster: &Cluster) -> Option<Message> {
+    pub(crate) fn evidence(&self, cluster: &Cluster) -> Option<Message> {
         let is_joining = cluster.lock(LockKind::EtcdJoin).holder.as_ref() == Some(&self.node);
         let view = cluster.etcd.as_ref().filter(|view| view.is_current());
         match view.and_then(|view| view.members.iter().find(|watched| self.matches(watched))) {
@@ -38,7 +34,7 @@ impl PossibleMember {
 
 impl State {
     /// Describes the etcd member that a node may have. Returns `None` if it cannot have one.
-    fn possible_member(&self, cluster: &Cluster, node: &Node) -> Option<PossibleMember> {
+    pub(crate) fn possible_member(&self, cluster: &Cluster, node: &Node) -> Option<PossibleMember> {
         let has_data = cluster.initialised || cluster.is_paused_for(PauseReason::MayExist);
         let has_begun = node.attempt > 0 || node.reports_membership();
         if !(has_data && has_begun && node.is_control_plane()) || cluster.spec.has_external_etcd() {
@@ -96,26 +92,5 @@ impl State {
         let watched = view.members.iter().filter(is_own).find(|watched| !is_known(watched))?;
         let name = muster_model::claim::word(&watched.member.name);
         Some(msg::machine_is_etcd_member(&name, &cluster.spec.name, &watched.member.id))
-    }
-
-    /// Remembers the hardware of a node that is being removed, unless etcd was observed without it.
-    pub(crate) fn remember_possible_member(&mut self, node: &Node) {
-        let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return };
-        let member = self.possible_member(cluster, node).filter(|member| member.evidence(cluster).is_some());
-        let id = cluster.id.clone();
-        let (Some(member), Some(cluster)) = (member, self.clusters.get_mut(&id)) else { return };
-        cluster.removed_members.retain(|other| other.node != member.node);
-        if cluster.removed_members.len() >= REMOVED_MEMBERS_MAX {
-            cluster.removed_members.remove(0);
-        }
-        cluster.removed_members.push(member);
-    }
-
-    /// Forgets the removed nodes that the cluster's current member list does not include.
-    pub(crate) fn forget_former_members(&mut self, id: &ClusterId) {
-        let Some(cluster) = self.clusters.get_mut(id) else { return };
-        let mut members = std::mem::take(&mut cluster.removed_members);
-        members.retain(|member| member.evidence(cluster).is_some());
-        cluster.removed_members = members;
     }
 }

@@ -10,15 +10,14 @@ use muster_model::{
 use crate::{
     State,
     conflict::NewWork,
-    disruption::control_planes::why_unable,
-    maintenance::tasks::TaskNeed,
     message::{Message, msg},
+    nodes::control_planes::why_unable,
     record::{Cluster, Job, JobKind, JobState, Node},
 };
 
 impl Node {
     /// Returns the node's last `import-images` job if it has this argument.
-    fn image_import(&self, argument: &JobArgument) -> Option<&Job> {
+    pub(crate) fn image_import(&self, argument: &JobArgument) -> Option<&Job> {
         self.jobs.iter().rfind(|job| job.kind == JobKind::ImportImages).filter(|job| job.task() == Some(argument))
     }
 }
@@ -31,14 +30,14 @@ impl State {
     }
 
     /// Returns the argument of the import that a connected, joined node still needs, if any.
-    fn needed_import(&self, node: &Node) -> Option<JobArgument> {
+    pub(crate) fn needed_import(&self, node: &Node) -> Option<JobArgument> {
         let cluster = self.clusters.get(&node.placement()?.cluster)?;
         let version = &cluster.spec.kubernetes.version;
         let (bundle, report) = self.bundle_of(cluster, node, version).zip(node.preflight.as_ref())?;
         let is_excluded = report.image_archives.contains(&bundle.file(IMAGES)?.sha256)
             || node.simulated
             || !node.has_joined()
-            || node.maintenance.removal.is_some()
+            || !NewWork::Install.may_start(cluster, Some(node))
             || why_unable(node, JobKind::ImportImages).is_some();
         if is_excluded {
             return None;
@@ -48,13 +47,6 @@ impl State {
         let target = Target { version: version.clone(), files, software, ..Target::default() };
         let argument = JobArgument::Update(Box::new(target));
         node.image_import(&argument).is_none_or(|job| job.state != JobState::Done).then_some(argument)
-    }
-
-    /// Returns the need for the job that imports the images of the node's bundle.
-    pub(crate) fn import_need<'a>(&self, cluster: &Cluster, node: &'a Node) -> Option<TaskNeed<'a>> {
-        let argument = self.needed_import(node)?;
-        let is_free = NewWork::ImageImport.may_start(cluster, Some(node)) && node.maintenance_job().is_none();
-        is_free.then(|| TaskNeed { previous: node.image_import(&argument), argument, ..TaskNeed::default() })
     }
 
     /// Returns the error of the import that `node` still needs, if its last attempt failed.

@@ -6,12 +6,12 @@ use muster_model::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, JobId, NodeId, PauseReason, Reason, Refusal, State,
-    disruption::Override,
+    Change, ClusterId, JobId, NodeId, PauseReason, Reason, Refusal, State,
+    disruption::{Override, Permit},
     etcd, limits,
     message::{Message, msg},
     planted::{Bug, is_planted},
-    record::{ClusterLock, Job, JobInput, JobKind, JobState, LockKind, Node, Role},
+    record::{ClusterLock, Job, JobInput, JobKind, JobState, LockKind, Node, Relabel, Role},
     state::Context,
 };
 
@@ -214,4 +214,65 @@ pub(crate) fn check_agent_supports(node: &Node, kind: JobKind) -> Result<(), Ref
     }
     let problem = msg::agent_lacks_job_kind(&kind);
     Err(Refusal::WrongPhase { phase: node.phase, problem })
+}
+
+impl State {
+    /// Adds the job that `permit` allows, and returns the job number. `fill` sets the job's remaining
+    /// fields before it is added.
+    pub(crate) fn add_job(&mut self, permit: Permit, fill: impl FnOnce(Job) -> Job) -> u64 {
+        let (ref node, kind) = permit.into_parts();
+        self.last_job += 1;
+        let job = fill(Job::new(JobId::numbered(self.last_job), node, kind, self.now_ms));
+        if let Some(node) = self.nodes.get_mut(node) {
+            // Spare capacity would add up over all nodes.
+            node.jobs.reserve_exact(1);
+            node.jobs.push(job);
+        }
+        self.refresh_node(node);
+        self.last_job
+    }
+
+    /// Drops the cluster's tasks (jobs planned by the leader) for which `is_moot` returns `true`,
+    /// and notifies their nodes. Later reports on those tasks are ignored.
+    pub(crate) fn drop_tasks(&mut self, cluster: &ClusterId, is_moot: impl Fn(&Job, &JobArgument) -> bool) {
+        let moot = self.tasks(cluster).filter(|(job, task)| is_moot(job, task));
+        for (owner, id) in moot.map(|(job, _)| (job.node.clone(), job.id.clone())).collect::<Vec<_>>() {
+            if let Some(node) = self.nodes.get_mut(&owner) {
+                node.jobs.retain(|job| job.id != id);
+            }
+            self.refresh_node(&owner);
+        }
+    }
+
+    /// Records that the labels and taints of these Nodes were updated.
+    pub(crate) fn record_relabelled(&mut self, cluster: &ClusterId, relabel: &Relabel) {
+        let snapshots = self.clusters.get(cluster).map_or(&[][..], |it| it.snapshots.kept.as_slice());
+        for name in &relabel.nodes {
+            let node = self.index.by_name(cluster, name).and_then(|id| self.nodes.get_mut(id));
+            if let Some(node) = node.filter(|node| node.labelling == relabel.from) {
+                let former = std::mem::replace(&mut node.labelling, relabel.to.clone());
+                node.former_labellings.push((self.now_ms, former));
+                let mut since_ms = 0;
+                node.former_labellings.retain(|(until_ms, _)| {
+                    let span = std::mem::replace(&mut since_ms, *until_ms)..*until_ms;
+                    snapshots.iter().any(|snapshot| span.contains(&snapshot.taken_ms))
+                });
+                self.changes.push(Change::Node(node.id.clone()));
+            }
+        }
+    }
+
+    /// Records that a restore has returned the workers' Nodes to their labels and taints of `taken_ms`, so
+    /// that the leader repeats the later changes. Control planes register new Nodes.
+    pub(crate) fn revert_labellings(&mut self, cluster: &ClusterId, taken_ms: u64) {
+        let reverted = |node: &Node| {
+            let (_, former) = node.former_labellings.iter().find(|(until_ms, _)| *until_ms > taken_ms)?;
+            let nodes = vec![node.placement()?.name.clone()];
+            Some(Relabel { nodes, from: node.labelling.clone(), to: former.clone() })
+        };
+        let workers = self.nodes_of(cluster).filter(|node| node.has_joined() && !node.is_control_plane());
+        for relabel in workers.filter_map(reverted).collect::<Vec<Relabel>>() {
+            self.record_relabelled(cluster, &relabel);
+        }
+    }
 }

@@ -8,10 +8,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Digest, JobId, NodeId, NodeName, PauseReason, Reason, Refusal, State, TokenId,
+    conflict::NewWork,
     facts::Finding,
     jobs::commands::check_agent_supports,
     limits,
     message::{Message, msg},
+    nodes::record::SERVER_CHECK,
     record::{
         BootstrapToken, BootstrapTokenState, Job, JobKind, JobState, Labelling, LockKind, Node, Purpose, Role,
         SealedSecret, TokenDifference, TokenStatus,
@@ -252,10 +254,6 @@ fn discard_unusable_token(state: &mut State, node: Option<&NodeId>, id: &TokenId
     }
 }
 
-/// The name of the preflight check under which a Muster server reports the problems that it finds
-/// itself.
-pub(crate) const SERVER_CHECK: &str = "Server";
-
 /// Records whether a node's preflight report passes. No secret is sent to a node before it passes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -278,9 +276,8 @@ impl EvaluatePreflight {
         if node.preflight.is_none() {
             return Err(Refusal::not_found(msg::kind_preflight_report(), self.node));
         }
-        // No machine joins during a restore, and the checks that need the cluster are expected to fail.
-        let is_restoring =
-            node.placement().and_then(|it| state.clusters.get(&it.cluster)).is_some_and(|it| it.is_restoring());
+        // While joins wait, the checks that need the cluster are expected to fail.
+        let may_join = state.cluster_of(node).is_none_or(|cluster| NewWork::Join.may_start(cluster, Some(node)));
         let problem = limits::clip(&self.problem);
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         let before = (node.preflight.clone(), node.preflight_judged, node.preflight_passed);
@@ -294,7 +291,7 @@ impl EvaluatePreflight {
         }
         if passed {
             state.node_event(false, Reason::PreflightPassed, msg::preflight_passed(), &self.node);
-        } else if !is_restoring {
+        } else if may_join {
             let why = if problem.is_empty() { msg::see_preflight_findings() } else { problem.into() };
             state.node_event(true, Reason::PreflightFailed, why, &self.node);
         }

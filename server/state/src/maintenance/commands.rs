@@ -2,9 +2,15 @@
 
 pub(crate) mod advance_maintenance;
 pub(crate) mod check_update;
+pub(crate) mod cordons;
+pub(crate) mod gates;
 pub(crate) mod maintain_nodes;
+pub(crate) mod operation;
+pub(crate) mod patch;
+pub(crate) mod probe;
 pub(crate) mod record_automatic_plan;
 pub(crate) mod record_key_check;
+pub(crate) mod reports;
 pub(crate) mod start_rollout;
 
 use muster_model::{
@@ -16,14 +22,17 @@ use muster_model::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::policy::TaskNeed;
 use crate::{
-    ClusterId, PauseReason, Reason, Refusal, State,
+    ClusterId, NodeId, PauseReason, Reason, Refusal, State,
+    conflict::NewWork,
     message::{Message, ToMessage, msg},
+    record::{Job, JobInput, JobKind},
     state::Context,
 };
+use advance_maintenance::require;
 
-/// Pauses or resumes a cluster's maintenance, or cancels its upgrade. This does not stop any
-/// process on a machine, and does not roll anything back.
+/// Pauses or resumes a cluster's maintenance. This does not stop any process on a machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ControlMaintenance {
@@ -41,8 +50,6 @@ pub enum MaintenanceAction {
     Pause,
     /// Resumes maintenance, whether a user paused it or Muster did so automatically for safety.
     Resume,
-    /// Stops the rollout in its current state, or cancels a restore that has stopped nothing yet.
-    CancelRollout,
 }
 
 impl ToMessage for MaintenanceAction {
@@ -50,7 +57,6 @@ impl ToMessage for MaintenanceAction {
         match self {
             Self::Pause => msg::maintenance_pause(),
             Self::Resume => msg::maintenance_resumption(),
-            Self::CancelRollout => msg::upgrade_cancellation(),
         }
     }
 }
@@ -59,17 +65,11 @@ impl ControlMaintenance {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let id = self.cluster;
         let cluster = state.cluster(&id)?;
-        if self.action == MaintenanceAction::CancelRollout && cluster.is_restoring() {
-            return state.cancel_restore(&id);
-        } else if self.action == MaintenanceAction::CancelRollout && cluster.maintenance.running().is_some() {
-            state.cancel_rollout(&id);
-            return Ok(());
-        }
-        if self.action == MaintenanceAction::Resume && cluster.has_changed_data() {
-            return Err(Refusal::Etcd(msg::restore_or_accept_data(&cluster.spec.name)));
-        }
-        if self.action == MaintenanceAction::Resume && cluster.is_paused_for(PauseReason::MayExist) {
-            state.check_no_member(cluster)?;
+        if self.action == MaintenanceAction::Resume {
+            NewWork::Resumption.refusal(cluster, None).map(Refusal::Etcd).map_or(Ok(()), Err)?;
+            if cluster.is_paused_for(PauseReason::MayExist) {
+                state.check_no_member(cluster)?;
+            }
         }
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
         let held = cluster.restore.as_mut().filter(|_| self.action == MaintenanceAction::Resume);
@@ -85,7 +85,6 @@ impl ControlMaintenance {
                 record.safety_pauses.retain(|reason| *reason == PauseReason::Restoring);
                 (Reason::MaintenanceResumed, msg::maintenance_resumed())
             }
-            MaintenanceAction::CancelRollout => return Err(Refusal::invalid("cluster", msg::no_upgrade_to_cancel())),
         };
         record.paused = self.action == MaintenanceAction::Pause;
         state.event(self.action != MaintenanceAction::Resume, reason, text, Some(id.clone()), None);
@@ -173,6 +172,22 @@ impl RecordInspection {
         state.cluster(&self.cluster)?;
         let noted = self.result.map(|it| state.note_inspection(&self.cluster, self.started_ms.min(context.now_ms), it));
         state.note_attempt(&self.cluster, noted.err().map(|why| msg::inspection_failed(&why)));
+        Ok(())
+    }
+}
+
+impl State {
+    /// Gives a node a task that it needs.
+    pub(crate) fn start_task(&mut self, id: &NodeId, kind: JobKind, failures: u32) -> Result<(), Refusal> {
+        let Some(TaskNeed { argument, overrides, .. }) = self.task_need(self.node(id)?, kind, self.now_ms) else {
+            return require(false);
+        };
+        if kind == JobKind::RenewCertificates {
+            return self.start_renewal(id, &[]).map(drop);
+        }
+        let permit = self.permit(id, kind, &overrides)?;
+        self.add_job(permit, |job| Job { input: JobInput::Task(argument), failures, ..job });
+        self.refresh_if_exclusive(kind, id);
         Ok(())
     }
 }

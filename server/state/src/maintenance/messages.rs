@@ -66,7 +66,6 @@ messages! {
     rebooting_without_drain() = "rebooting the node without a drain, because the API is down or serves other data";
     maintenance_paused() = "maintenance is paused: no further machine is upgraded, rebooted or drained";
     maintenance_resumed() = "maintenance was resumed";
-    no_upgrade_to_cancel() = "has no running rollout";
     rollout_cancelled(target) = "the rollout of {target} was cancelled; each machine keeps its current version and configuration";
     rollout_replaced(target) = "the rollout of {target} was replaced by a new one";
     rollout_options_changed() = "the options of the running rollout were changed";
@@ -121,6 +120,5 @@ messages! {
     packages() = "packages";
     maintenance_pause() = "maintenance pause";
     maintenance_resumption() = "maintenance resumption";
-    upgrade_cancellation() = "rollout cancellation";
     invalid_release(version) = "release {version:?} is not valid";
 }

@@ -7,13 +7,15 @@ use muster_model::{
     release::VersionNumbers,
 };
 
-use super::record::{ClusterMaintenance, Purpose, Rollout, Step};
+use super::record::{ClusterMaintenance, Publication, Purpose, Rollout, Step};
 use crate::{
     State,
     configuration::Expected,
     conflict::NewWork,
-    disruption::{Override, Readiness, control_planes::why_down},
-    record::{Cluster, JobKind, Node, Operation, OperationStep, Pool},
+    message::{Message, msg},
+    nodes::control_planes::why_down,
+    operation::Kind,
+    record::{Cluster, JobKind, Node, Pool},
 };
 
 /// How long the list of unavailable Nodes, which the leader collects while draining, is considered
@@ -21,7 +23,7 @@ use crate::{
 const SYNC_FRESH_MS: u64 = 15_000;
 /// How long Muster assumes that a drained Node is still empty, or that etcd members that responded
 /// are still healthy.
-const TRUSTED_MS: u64 = 60_000;
+pub(crate) const TRUSTED_MS: u64 = 60_000;
 /// The minimum time between reboots of a machine that still reports that it needs one.
 const REBOOT_INTERVAL_MIN_MS: u64 = 12 * 3_600_000;
 
@@ -57,15 +59,6 @@ pub enum Progress {
     AwaitsEtcd,
     /// The job may start, or the machine is healthy again after its reboot.
     Ready,
-}
-
-/// A drain, reboot, removal or step that has not begun.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Request {
-    /// The purpose of the maintenance cycle that the request starts.
-    pub purpose: Purpose,
-    /// The overrides of the disruption policy. Empty for a reboot that the machine reports as required.
-    pub overrides: &'static [Override],
 }
 
 fn jobs<const N: usize>(all: [(JobKind, bool); N]) -> JobKinds {
@@ -162,7 +155,7 @@ impl Cluster {
         let version = rollout.and_then(|rollout| VersionNumbers::of(rollout.version()));
         let expected = self.rolling_generation().map(|generation| Expected::new(self, generation));
         move |node| match (rollout, &expected) {
-            (Some(rollout), _) if rollout.rotation.is_some() => self.rotation_needs(node),
+            (Some(rollout), _) if rollout.kind() == Kind::CaRotation => self.rotation_needs(rollout, node),
             (Some(rollout), Some(expected)) => node.configuration_needs(rollout, expected),
             (Some(rollout), None) => node.upgrade_needs(rollout, version),
             (None, _) => JobKinds::default(),
@@ -170,7 +163,7 @@ impl Cluster {
     }
 
     /// Returns the jobs that `node` still needs in the rollout's current run.
-    pub(super) fn needs_of(&self, node: &Node) -> JobKinds {
+    pub fn needs_of(&self, node: &Node) -> JobKinds {
         self.needs()(node)
     }
 
@@ -193,7 +186,7 @@ impl Cluster {
 
     /// Checks whether all etcd members except those named in `but` responded, in a cluster
     /// inspection that started at or after `from_ms`.
-    fn are_etcd_members_healthy(&self, from_ms: u64, but: &[String]) -> bool {
+    pub(crate) fn are_etcd_members_healthy(&self, from_ms: u64, but: &[String]) -> bool {
         let answer = |mut inspection: Inspection| {
             let had_members = !inspection.etcd.is_empty();
             inspection.etcd.retain(|member| !but.contains(&member.name));
@@ -204,40 +197,6 @@ impl Cluster {
 }
 
 impl State {
-    /// Returns the drain, reboot, removal or patch that waits to begin on `node`, if any.
-    pub fn request_of(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Request> {
-        if let Some(request) = &node.maintenance.request {
-            let overrides: &[Override] = if request.now {
-                &[Override::Now]
-            } else if self.takes_no_capacity(cluster, node, request.purpose) {
-                &[Override::Requested, Override::NotReady]
-            } else {
-                &[Override::Requested]
-            };
-            return Some(Request { purpose: request.purpose, overrides });
-        }
-        let is_idle = NewWork::AutomaticDrain.may_start(cluster, Some(node)) && node.maintenance.cycle.is_none();
-        let of_step = |operation: &Operation| {
-            let target = operation.targets.get(&node.id)?;
-            matches!(self.startable_step(cluster, operation, node)?, OperationStep::Cycle(_)).then(|| Request {
-                purpose: Purpose::Operation(operation.kind),
-                overrides: operation.overrides(target),
-            })
-        };
-        self.pending_operations(node).find_map(of_step).or_else(|| {
-            (is_idle && node.wants_reboot(cluster.pool_of(node), now_ms))
-                .then_some(Request { purpose: Purpose::Reboot, overrides: &[] })
-        })
-    }
-
-    /// Checks whether a drain with this purpose leaves the cluster all the capacity that it has now.
-    fn takes_no_capacity(&self, cluster: &Cluster, node: &Node, purpose: Purpose) -> bool {
-        // The others cannot restart until a failed member is gone. Its removal has etcd's own limit.
-        let frees_peers = || node.is_control_plane() && self.absent_control_plane(cluster, node).is_none();
-        (purpose == Purpose::Reboot || (purpose == Purpose::Remove && frees_peers()))
-            && self.readiness(cluster, node) == Readiness::NotReady
-    }
-
     /// Checks that no control plane's components still need the rollout's current run.
     pub(crate) fn are_control_planes_updated(&self, cluster: &Cluster) -> bool {
         let needs = cluster.needs();
@@ -254,7 +213,7 @@ impl State {
         of_pool.filter(|node| node.is_left_behind(rollout)).fold(pool.max_failed, |left, _| left.saturating_sub(1))
     }
 
-    fn member_name(&self, node: &Node) -> String {
+    pub(crate) fn member_name(&self, node: &Node) -> String {
         self.member_of(node).map_or_else(|| node.label(), |own| own.member.name.clone())
     }
 
@@ -278,7 +237,7 @@ impl State {
         // No Node is read while etcd holds other data.
         let is_up_again = || {
             cycle.purpose == Purpose::Reboot
-                && cluster.has_changed_data()
+                && !NewWork::NodeSync.may_start(cluster, None)
                 && node.is_control_plane()
                 && why_down(node).is_none()
         };
@@ -286,27 +245,25 @@ impl State {
             && ((is_ready && (!node.is_control_plane() || is_well())) || was_in_vain() || is_up_again())
     }
 
-    /// Describes the node's maintenance cycle, if it has one.
-    pub fn cycle_view(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<CycleView> {
-        let (cycle, job) = (node.maintenance.cycle.as_ref()?, cluster.cycle_job(node));
-        let trusted_from_ms = now_ms.saturating_sub(TRUSTED_MS);
-        // Update jobs check the other etcd members themselves.
-        let awaits_etcd = || {
-            node.is_control_plane()
-                && job != Some(JobKind::UpdateKubelet)
-                && !cluster.are_etcd_members_healthy(cycle.step_ms.max(trusted_from_ms), &[self.member_name(node)])
+    /// Checks whether a failure has stopped the cluster's running rollout.
+    pub fn has_failed_rollout(&self, cluster: &Cluster) -> bool {
+        cluster.maintenance.running().is_some_and(|rollout| {
+            matches!(rollout.publication, Publication::Failed(_))
+                || self.nodes_of(&cluster.id).any(|node| node.maintenance.failure.is_some())
+        })
+    }
+
+    /// Returns the nodes that the cluster's running or last rollout does not update, each with the reason.
+    pub fn left_behind<'a>(&'a self, cluster: &'a Cluster) -> Vec<(&'a Node, Message)> {
+        let Some(rollout) = &cluster.maintenance.rollout else { return Vec::new() };
+        // A user may skip only the health gates of a node that is already updated.
+        let is_outdated = |node: &Node| {
+            cluster.generation_of(node) < rollout.last_generation
+                || !(rollout.releases.is_empty() || node.runs_at_least(VersionNumbers::of(rollout.to())))
         };
-        let progress = match cycle.step {
-            Step::Draining if !self.may_evict(cluster, node, now_ms) => Progress::Pending,
-            Step::Draining if cycle.is_slow(now_ms) => Progress::Slow,
-            Step::Draining => Progress::Evicting,
-            Step::Drained if cycle.awaits_probe() => Progress::AwaitsProbe,
-            Step::Drained if cycle.step_ms < trusted_from_ms => Progress::Stale,
-            Step::Drained | Step::Working if awaits_etcd() => Progress::AwaitsEtcd,
-            Step::Drained | Step::Working => Progress::Ready,
-            Step::Returning if self.is_back(cluster, node, now_ms) => Progress::Ready,
-            Step::Returning | Step::Uncordoning | Step::Verifying | Step::Held => Progress::Pending,
-        };
-        Some(CycleView { purpose: cycle.purpose, job, step: cycle.step, progress, is_urgent: cycle.now })
+        let skipped = self.nodes_of(&cluster.id).filter(|node| node.maintenance.skipped_in == rollout.number);
+        let why =
+            |node: &Node| node.maintenance.tolerated_failure.clone().or_else(|| is_outdated(node).then(msg::skipped));
+        skipped.filter_map(|node| Some((node, why(node)?))).collect()
     }
 }

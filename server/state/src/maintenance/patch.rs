@@ -4,23 +4,23 @@
 //! download resolves the versions, and the others then download exactly those. Each node then installs them in a
 //! maintenance cycle.
 
-mod start;
-
 use muster_model::{
-    JobArgument, claim,
+    JobArgument,
+    artifact::ArtifactKind,
+    claim,
     enums::SoftwareSource,
     maintenance::{
-        patch::{KERNEL_BOOT_FAILED, Package, Patch, PatchResult},
+        patch::{KERNEL_BOOT_FAILED, Patch, PatchResult},
         upgrade::Target,
     },
 };
 
 use super::record::{Cycle, Step};
 use crate::{
-    NodeId, State, limits,
+    State, limits,
     message::{Message, msg},
     operation::Kind,
-    record::{Group, Job, JobKind, JobState, Node, Operation, OperationStep, Outcome, StepProgress},
+    record::{Cluster, Group, Job, JobKind, Node, Operation, StoredArtifact},
 };
 
 /// Returns the argument that the record of a job of patch `operation` stores. It omits the packages and the files,
@@ -63,7 +63,7 @@ impl Node {
 }
 
 impl State {
-    fn pending_patch<'a>(&'a self, node: &'a Node) -> Option<&'a Operation> {
+    pub(crate) fn pending_patch<'a>(&'a self, node: &'a Node) -> Option<&'a Operation> {
         self.pending_operations(node).find(|operation| operation.kind == Kind::Patch)
     }
 
@@ -82,48 +82,10 @@ impl State {
         JobArgument::Update(Box::new(target))
     }
 
-    /// Records the end of a `prepare-patch` job. A node that has nothing to install is done.
-    pub(crate) fn record_patch_download(&mut self, job: &Job, result: &PatchResult) -> Option<()> {
-        let request = job.argument().update_target()?.patch.as_ref()?;
-        let operation = self.operation_at_step(&job.node, OperationStep::Job(job.kind));
-        let operation = operation.filter(|operation| operation.number == request.operation)?;
-        let target = operation.targets.get_mut(&job.node)?;
-        let group = operation.groups.get_mut(target.group)?;
-        if request.canary != group.resolved_by.is_none() {
-            // Another node has resolved the versions first, so this one downloads again.
-            return None;
-        } else if job.state == JobState::Failed {
-            return self.record_step_job(job);
-        }
-        if Package::parse_all(&result.packages).is_none() {
-            target.outcome = Some(Outcome::Failed(msg::patch_packages_invalid()));
-        } else {
-            if request.canary {
-                group.resolved_by = Some(job.node.clone());
-                group.input.patch.as_mut()?.packages.clone_from(&result.packages);
-            }
-            target.complete_step(&job.evidence.message);
-            let has_work = result.has_downloads || result.needs_reboot;
-            target.outcome = (!has_work).then(|| Outcome::Succeeded(msg::nothing_to_patch()));
-        }
-        let cluster = operation.cluster.clone();
-        self.record_maintenance_progress(&cluster);
-        Some(())
-    }
-
-    /// Removes the runtime from the pending patch of a node that has just been upgraded, and of its group.
-    /// That runtime is from the former version's bundle, and would downgrade the node.
-    pub(super) fn drop_patch_runtime(&mut self, id: &NodeId) -> Option<()> {
-        let pending = self.pending_patch(self.nodes.get(id)?)?;
-        let operation = self.operation_mut(&pending.cluster.clone(), pending.number)?;
-        let group = operation.targets.get(id)?.group;
-        operation.groups.get_mut(group).filter(|group| !group.input.files.is_empty())?.input.files.clear();
-        // An agent installs the files that its last download has named.
-        for target in operation.targets.values_mut() {
-            if target.group == group && target.outcome.is_none() && target.progress == StepProgress::Queued {
-                target.steps = Kind::Patch.steps().to_vec();
-            }
-        }
-        Some(())
+    /// Returns the bundle of the Kubernetes version that `node` runs, if its runtime is from a bundle.
+    pub(crate) fn runtime_bundle(&self, cluster: &Cluster, node: &Node) -> Option<&StoredArtifact> {
+        let report = node.preflight.as_ref().filter(|report| !report.runtime_files.is_empty())?;
+        cluster.pool_of(node).filter(|pool| pool.install.software == Some(SoftwareSource::Bundle))?;
+        self.stored_artifact(ArtifactKind::Bundle, &report.kubelet_version, &node.facts.architecture)
     }
 }

@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::record::{Cycle, Purpose, Step};
 use crate::{
-    Change, NodeId, Reason, Refusal, State,
+    NodeId, State,
+    conflict::NewWork,
     message::{Message, msg},
-    record::{Cluster, JobKind, Node},
-    state::Context,
+    record::{Cluster, Node},
 };
 
 /// The result of the probe before a node's update.
@@ -45,7 +45,7 @@ pub struct ProbePod {
 
 impl Cycle {
     /// Returns the [`ProbePod::id`] of the Pod that this step needs, if it needs one.
-    fn probe_id(&self) -> Option<u64> {
+    pub(crate) fn probe_id(&self) -> Option<u64> {
         let is_step = matches!(self.purpose, Purpose::Operation(_));
         let is_verified_later = is_step || self.boot_id.is_some();
         match (self.probe.as_ref().filter(|_| is_step || self.purpose == Purpose::Update)?, self.step) {
@@ -69,42 +69,12 @@ impl Cycle {
 }
 
 impl Node {
-    fn sandbox_image(&self) -> &str {
+    pub(crate) fn sandbox_image(&self) -> &str {
         self.preflight.as_ref().map_or("", |report| &report.sandbox_image)
     }
 }
 
 impl State {
-    /// Makes the update or patch that has just begun on node `id` wait for a probe, unless its pool has turned
-    /// the gate off, or already has an updated node.
-    pub(crate) fn begin_probe(&mut self, id: &NodeId) {
-        let Some(node) = self.nodes.get(id) else { return };
-        let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return };
-        let Some(pool) = cluster.pool_of(node) else { return };
-        let is_updated = |other: &Node| {
-            other.placement().is_some_and(|place| place.pool == pool.name)
-                && cluster.maintenance.running().is_some_and(|it| other.has_done(it, JobKind::UpdateKubelet))
-                && other.maintenance.cycle.as_ref().is_none_or(|cycle| cycle.purpose != Purpose::Update)
-        };
-        // A simulated machine has no container runtime.
-        let is_simulated = node.simulated && node.sandbox_image().is_empty();
-        if pool.health_gate.probe == Some(false) || is_simulated || self.nodes_of(&cluster.id).any(is_updated) {
-            return;
-        }
-        let has_image = !node.sandbox_image().is_empty();
-        self.set_probe(id, if has_image { Probe::Pending } else { Probe::Unavailable(msg::sandbox_image_unknown()) });
-    }
-
-    fn set_probe(&mut self, id: &NodeId, probe: Probe) {
-        if let Probe::Unavailable(why) = &probe {
-            self.node_event(true, Reason::MaintenanceWaiting, msg::probe_unavailable(why), id);
-        }
-        if let Some(cycle) = self.nodes.get_mut(id).and_then(|node| node.maintenance.cycle.as_mut()) {
-            cycle.probe = Some(probe);
-        }
-        self.changes.push(Change::Node(id.clone()));
-    }
-
     /// Returns the probe Pods that must exist in the cluster now.
     pub fn probe_pods(&self, cluster: &Cluster) -> Vec<ProbePod> {
         let pod = |node: &Node| {
@@ -113,7 +83,7 @@ impl State {
             let (node_name, image) = (node.label(), node.sandbox_image().to_owned());
             Some(ProbePod { node: node.id.clone(), node_name, image, id, is_pending })
         };
-        self.nodes_of(&cluster.id).filter(|_| !cluster.has_changed_data()).filter_map(pod).collect()
+        self.nodes_of(&cluster.id).filter(|_| NewWork::NodeSync.may_start(cluster, None)).filter_map(pod).collect()
     }
 
     /// Returns a warning if the cluster's running or last rollout updated a node without the gate.
@@ -126,30 +96,5 @@ impl State {
                 Probe::Pending | Probe::Passed => None,
             })
         })
-    }
-}
-
-/// Records the result of the probe before a node's update. Ignored unless the update waits for it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct RecordProbe {
-    /// The node.
-    pub node: NodeId,
-    /// The [`ProbePod::id`].
-    pub id: u64,
-    /// Success, or why the Pod could not be created or did not start.
-    pub result: Result<(), String>,
-}
-
-impl RecordProbe {
-    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        let node = state.node(&self.node)?;
-        let is_awaited = |cycle: &Cycle| cycle.awaits_probe() && cycle.probe_id() == Some(self.id);
-        let place = node.placement().filter(|_| node.maintenance.cycle.as_ref().is_some_and(is_awaited));
-        let Some(cluster) = place.map(|place| place.cluster.clone()) else { return Ok(()) };
-        let unavailable = |why: String| Probe::Unavailable(Message::from(why.as_str()));
-        state.set_probe(&self.node, self.result.map_or_else(unavailable, |()| Probe::Passed));
-        state.record_maintenance_progress(&cluster);
-        Ok(())
     }
 }

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_model::release::Release;
 use muster_model::{
     condition::ClusterCondition,
     configuration::encryption::Key,
@@ -11,17 +10,17 @@ use muster_model::{
         drain::DrainOptions,
         gates::{AddonProblem, DaemonPod, Lease},
     },
+    release::Release,
 };
 use serde::{Deserialize, Serialize};
 use strum::Display;
 
-use crate::ca_rotation::record::{RotationOptions, RotationPass};
-use crate::record::JobKind;
 use crate::{
     NodeId, NodeName, PauseReason,
-    disruption::Override,
+    ca_rotation::record::{RotationOptions, RotationPass},
     message::Message,
     operation::{Kind, steps::CycleWork},
+    record::JobKind,
 };
 
 /// The maintenance state of one cluster.
@@ -119,6 +118,11 @@ pub struct ClusterGate {
 }
 
 impl ClusterMaintenance {
+    /// Returns how far the publication is, once the running rollout has reached that stage.
+    pub fn publication(&self) -> Option<&Publication> {
+        Some(&self.running()?.publication).filter(|_| self.stage() == Some(Stage::Publish))
+    }
+
     /// Returns the running rollout, if any.
     pub fn running(&self) -> Option<&Rollout> {
         self.rollout.as_ref().filter(|rollout| rollout.ended_ms == 0)
@@ -211,7 +215,7 @@ pub struct Rollout {
     pub last_generation: u64,
     /// The progress of writing the new configuration to kubeadm's ConfigMaps, during
     /// [`Stage::Publish`].
-    pub publication: crate::command::Publication,
+    pub publication: Publication,
     /// The releases to upgrade through, in order. Empty if only the configuration changes.
     pub releases: Vec<Release>,
     /// The index of the current release in `releases`.
@@ -259,6 +263,17 @@ pub struct KeyClearance {
 }
 
 impl Rollout {
+    /// Returns the kind of the operation that the rollout belongs to.
+    pub fn kind(&self) -> Kind {
+        if self.rotation.is_some() {
+            Kind::CaRotation
+        } else if self.releases.is_empty() {
+            Kind::ConfigurationChange
+        } else {
+            Kind::Upgrade
+        }
+    }
+
     /// Creates a rollout that applies nothing yet. `number` is the sequence number of its first event.
     pub(crate) fn new(from: &str, number: u64, now_ms: u64) -> Self {
         Self { from: muster_model::claim::word(from), number, run: number, began_ms: now_ms, ..Self::default() }
@@ -285,17 +300,6 @@ impl Rollout {
     /// Returns the Kubernetes version that the cluster will run after the rollout's current run.
     pub fn version(&self) -> &str {
         self.release().map_or(&self.from, |release| &release.version)
-    }
-
-    /// Returns the rollout's overrides of the disruption policy.
-    pub const fn overrides(&self) -> &'static [Override] {
-        if self.expects_outage() {
-            &[Override::Now, Override::Repair]
-        } else if self.options.ignores_window {
-            &[Override::Requested]
-        } else {
-            &[]
-        }
     }
 
     /// Returns the Kubernetes version that the cluster runs after the rollout.
@@ -601,5 +605,23 @@ impl Cycle {
     /// be healthy again.
     pub fn is_at_work(&self) -> bool {
         matches!(self.step, Step::Working | Step::Returning)
+    }
+}
+
+/// The progress of writing a cluster's new configuration to kubeadm's ConfigMaps.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Publication {
+    /// The ConfigMap update has not finished. Contains a description of what it is waiting for,
+    /// which is initially empty.
+    Waiting(String),
+    /// kubeadm's ConfigMaps contain the new configuration, and kube-proxy is running with it.
+    Done,
+    /// The update failed with this error, and kubeadm's ConfigMaps keep the previous configuration.
+    Failed(String),
+}
+
+impl Default for Publication {
+    fn default() -> Self {
+        Self::Waiting(String::new())
     }
 }

@@ -3,16 +3,13 @@
 
 use muster_model::configuration::difference::Component;
 
-use super::record::{Cycle, MaintenanceRequest, Purpose, Step};
+use super::record::{Cycle, MaintenanceRequest, Purpose, Rollout, Step};
 use crate::{
     State,
-    disruption::Override,
+    conflict::NewWork,
     message::{Message, msg},
     record::{Cluster, JobKind, Node},
 };
-
-/// The overrides of the disruption policy for a repair.
-pub const REPAIR_OVERRIDES: &[Override] = &[Override::Repair, Override::Recovery];
 
 impl Node {
     /// Returns the static Pods that a joined control plane reports as stopped.
@@ -31,7 +28,7 @@ impl Node {
         let is_unready =
             !cluster.is_connected() || self.preflight.as_ref().is_some_and(|report| !report.unready_pods.is_empty());
         self.is_control_plane()
-            && self.maintenance.removal.is_none()
+            && NewWork::NodeUpdate.may_start(cluster, Some(self))
             && (!self.stopped_pods().is_empty()
                 || (is_unready && self.local_changes().iter().any(|it| it.component != Component::Host)))
     }
@@ -54,7 +51,7 @@ impl State {
     /// or serves other data than before.
     pub(super) fn cannot_be_drained(&self, cluster: &Cluster, node: &Node) -> bool {
         let is_able = node.is_control_plane() && node.has_joined() && node.attached.is_some();
-        (cluster.has_changed_data() && is_able) || self.is_api_down(cluster, node)
+        (is_able && !NewWork::NodeSync.may_start(cluster, None)) || self.is_api_down(cluster, node)
     }
 
     /// Returns why the control plane `node` must not stop its etcd member for the reboot `request`.
@@ -81,19 +78,10 @@ impl State {
 
 impl Cluster {
     /// Checks whether the running rollout discards local changes, and has yet to repair `node`.
-    pub fn is_repair_due(&self, node: &Node) -> bool {
-        self.maintenance.running().is_some_and(|rollout| {
-            rollout.options.overwrite_drift
-                && node.may_need_repair(self)
-                && !node.has_done(rollout, JobKind::RepairControlPlane)
-        })
-    }
-}
-
-impl MaintenanceRequest {
-    /// Returns the overrides of the disruption policy for a reboot without a drain.
-    pub const fn repair_overrides(&self) -> &'static [Override] {
-        if self.now { &[Override::Repair, Override::Recovery, Override::Now] } else { REPAIR_OVERRIDES }
+    pub fn is_repair_due(&self, rollout: &Rollout, node: &Node) -> bool {
+        rollout.options.overwrite_drift
+            && node.may_need_repair(self)
+            && !node.has_done(rollout, JobKind::RepairControlPlane)
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     NodeId, State,
+    conflict::{NewWork, OpenWork},
     message::{Message, msg},
     record::{Cluster, Node},
 };
@@ -119,7 +120,7 @@ impl State {
         let resume = cluster.may_be_outdated().then(|| msg::advice_to_resume_first(name));
         let rotate = msg::advice_to_replace_keys(&resume, name);
         let are_all_connected = planes().next().is_some() && planes().all(|node| node.attached.is_some());
-        if cluster.is_restoring() {
+        if NewWork::CaRotation.is_held_by(OpenWork::Restore, cluster) {
             msg::advice_after_restore(&rotate)
         } else if are_all_connected {
             rotate
@@ -156,25 +157,5 @@ impl State {
         let of_silence = is_unknown.then(|| msg::keys_not_reported(&list_names(silent.into_iter())));
 
         [of_keys, of_generation, of_silence].into_iter().flatten().collect()
-    }
-
-    /// Continues the node's join attempts at the number that its agent claims, if that is higher. The agent
-    /// ignores the instructions of an earlier attempt, and so would run no job.
-    pub(crate) fn adopt_join_attempt(&mut self, id: &NodeId) {
-        let Some(node) = self.nodes.get_mut(id) else { return };
-        let claimed = u32::from(node.facts.join_attempt);
-        if claimed <= node.attempt {
-            return;
-        } else if node.has_joined() {
-            node.attempt = claimed;
-            return;
-        }
-        // A machine that has joined must not do so twice. Its next attempt gets the claimed number, for which
-        // the agent repeats the results in its journal.
-        let has_results = node.preflight.as_ref().is_some_and(|report| report.joined);
-        node.attempt = claimed - u32::from(has_results);
-        if !node.steps.is_empty() && !node.has_stopped() {
-            self.forget_join(id);
-        }
     }
 }

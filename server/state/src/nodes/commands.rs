@@ -368,3 +368,62 @@ impl UnlockNode {
         Ok(())
     }
 }
+
+impl State {
+    /// Recomputes the status of all nodes in a cluster after a job has started or ended on `node`.
+    /// Does nothing unless `node` is a control-plane node and the job needs a lock.
+    pub(crate) fn refresh_if_exclusive(&mut self, kind: JobKind, node: &NodeId) {
+        let node = self.nodes.get(node).filter(|node| node.is_control_plane());
+        let place = node.and_then(Node::placement).filter(|_| kind.lock().is_some());
+        if let Some(cluster) = place.map(|place| place.cluster.clone()) {
+            self.refresh_cluster(&cluster);
+        }
+    }
+
+    /// Continues the node's join attempts at the number that its agent claims, if that is higher. The agent
+    /// ignores the instructions of an earlier attempt, and so would run no job.
+    pub(crate) fn adopt_join_attempt(&mut self, id: &NodeId) {
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        let claimed = u32::from(node.facts.join_attempt);
+        if claimed <= node.attempt {
+            return;
+        } else if node.has_joined() {
+            node.attempt = claimed;
+            return;
+        }
+        // A machine that has joined must not do so twice. Its next attempt gets the claimed number, for which
+        // the agent repeats the results in its journal.
+        let has_results = node.preflight.as_ref().is_some_and(|report| report.joined);
+        node.attempt = claimed - u32::from(has_results);
+        if !node.steps.is_empty() && !node.has_stopped() {
+            self.forget_join(id);
+        }
+    }
+
+    /// Locks a node whose keys 2 machines hold. If either may have received the keys that replaced the cluster's
+    /// compromised ones, records that those are exposed.
+    pub(crate) fn lock_as_contested(&mut self, id: &NodeId) {
+        let Some((node, place)) = self.nodes.get(id).and_then(|node| Some((node, node.placement()?))) else { return };
+        let is_exposed = self.last_compromise(node) != 0 && self.forced_renewals_left(node) == 0;
+        let (cluster, name) = (place.cluster.clone(), place.name.clone());
+        if let Some(cluster) = self.clusters.get_mut(&cluster).filter(|_| is_exposed) {
+            cluster.pki.exposed_by = Some(name);
+        }
+        if let Some(node) = self.nodes.get_mut(id) {
+            node.identity.forced_renewal.is_contested = true;
+        }
+        self.mark_device_key_copied(id, msg::previous_keys_used());
+        lock_as_copied(self, id, msg::keys_contested());
+        self.refresh_cluster(&cluster);
+    }
+
+    /// Records the key revision in a joined control plane's report, if it is the node's highest.
+    pub(crate) fn note_key_revision(&mut self, id: &NodeId) {
+        let Some(node) = self.nodes.get(id).filter(|node| node.is_control_plane() && node.has_joined()) else { return };
+        let current = self.cluster_of(node).map_or(0, |cluster| cluster.pki.revisions.control_plane);
+        let reported = node.preflight.as_ref().map_or(0, |report| report.control_plane_pki.min(current));
+        if let Some(node) = self.nodes.get_mut(id) {
+            node.pki_reached = node.pki_reached.max(reported);
+        }
+    }
+}

@@ -10,6 +10,8 @@ use muster_model::{
 
 use crate::{
     Phase, State,
+    conflict::NewWork,
+    conflict::OpenWork,
     record::{Cluster, JobKind, JobState, Node},
 };
 
@@ -49,7 +51,8 @@ impl State {
         let mut all = report.findings.clone();
         let cluster = node.placement().and_then(|it| self.clusters.get(&it.cluster));
         let is_restored = node.steps.iter().any(|step| step.kind == JobKind::Restore && step.state != JobState::Done)
-            || (node.phase != Phase::Preflight && cluster.is_some_and(Cluster::is_restoring));
+            || (node.phase != Phase::Preflight
+                && cluster.is_some_and(|it| NewWork::Join.is_held_by(OpenWork::Restore, it)));
         if !report.joined && is_restored {
             // The checks would advise deleting the data that the restore has staged or moved aside.
             all.clear();

@@ -5,8 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::commands::lock_as_copied;
-use crate::{Digest, NodeId, State, message::msg, record::Node};
+use crate::{Digest, State, record::Node};
 
 /// The number of renewals after which no key on a copied disk is valid. An agent stores its next key before it
 /// registers it, so a copy may have that one too.
@@ -45,7 +44,7 @@ impl State {
         if own.compromise == self.last_compromise(node) { own.left } else { RENEWALS }
     }
 
-    fn last_compromise(&self, node: &Node) -> u64 {
+    pub(crate) fn last_compromise(&self, node: &Node) -> u64 {
         let Some(cluster) = self.cluster_of(node) else { return 0 };
         // A restore's target gets new keys before the cluster's record does, under the restore's ID as their revision.
         let replacing = cluster.restore.as_ref().filter(|_| cluster.pending_restore_keys().is_some());
@@ -61,23 +60,6 @@ impl State {
             next.retired.drain(..next.retired.len().saturating_sub(RETIRED_MAX));
         }
         next
-    }
-
-    /// Locks a node whose keys 2 machines hold. If either may have received the keys that replaced the cluster's
-    /// compromised ones, records that those are exposed.
-    pub(crate) fn lock_as_contested(&mut self, id: &NodeId) {
-        let Some((node, place)) = self.nodes.get(id).and_then(|node| Some((node, node.placement()?))) else { return };
-        let is_exposed = self.last_compromise(node) != 0 && self.forced_renewals_left(node) == 0;
-        let (cluster, name) = (place.cluster.clone(), place.name.clone());
-        if let Some(cluster) = self.clusters.get_mut(&cluster).filter(|_| is_exposed) {
-            cluster.pki.exposed_by = Some(name);
-        }
-        if let Some(node) = self.nodes.get_mut(id) {
-            node.identity.forced_renewal.is_contested = true;
-        }
-        self.mark_device_key_copied(id, msg::previous_keys_used());
-        lock_as_copied(self, id, msg::keys_contested());
-        self.refresh_cluster(&cluster);
     }
 
     /// Returns the node with contested keys that a pending machine claims to be.

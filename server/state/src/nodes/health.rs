@@ -4,9 +4,8 @@
 use muster_model::facts::KUBELET_DOWN;
 use strum::{IntoStaticStr, VariantArray};
 
-use super::derive_phase::lost_membership;
 use crate::{
-    Phase, State,
+    Phase,
     record::{Disconnection, Node, StreamEnd},
 };
 
@@ -44,27 +43,5 @@ impl Node {
 
     pub(crate) fn lacks_kubelet(&self) -> bool {
         self.preflight.as_ref().is_some_and(|report| report.finding(KUBELET_DOWN).is_some())
-    }
-}
-
-impl State {
-    /// Returns the node's health problem, if it has one that its phase does not show.
-    pub fn node_problem(&self, node: &Node) -> Option<NodeProblem> {
-        if node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final) {
-            return None;
-        }
-        if node.phase == Phase::Installing {
-            return self.install_status(node).is_some_and(|(_, fails)| fails).then_some(NodeProblem::InstallFailing);
-        }
-        if node.phase == Phase::Preflight {
-            let has_finding = !node.preflight_passed && node.preflight.as_ref().is_some_and(|report| !report.passes());
-            return (has_finding || node.has_name_conflict()).then_some(NodeProblem::PreflightFailing);
-        }
-        let was_ready =
-            matches!(node.phase, Phase::Ready | Phase::WaitingForNodeReady) && node.current_step().is_none();
-        if was_ready && node.lacks_kubelet() && lost_membership(node).is_none() {
-            return Some(NodeProblem::KubeletDown);
-        }
-        (was_ready && node.phase != Phase::Ready).then_some(NodeProblem::NotReady)
     }
 }

@@ -7,17 +7,21 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::maintenance;
-use crate::record::{
-    ApiObservation, Attachment, CsrRecord, Disconnection, Job, JobKind, JobKinds, JobState, Labelling, Observation,
-    Role,
-};
 use crate::{
     Bytes, ClusterId, Digest, NodeId, NodeName, Phase, TokenId,
     facts::{Facts, Preflight},
     join::failure::Rule,
+    maintenance,
     message::Message,
+    record::{
+        ApiObservation, Attachment, CsrRecord, Disconnection, Job, JobKind, JobKinds, JobState, Labelling, Observation,
+        Role,
+    },
 };
+
+/// The name of the preflight check under which a Muster server reports the problems that it finds
+/// itself.
+pub(crate) const SERVER_CHECK: &str = "Server";
 
 /// The basis on which a machine was admitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -395,9 +399,7 @@ impl Node {
     pub fn owns_key(&self, key: &Digest) -> bool {
         self.identity.key == *key || self.identity.next.as_ref().is_some_and(|next| next.key == *key)
     }
-}
 
-impl Node {
     /// Checks whether all steps of the join have succeeded, apart from waiting for the Node to be
     /// Ready.
     pub fn has_joined(&self) -> bool {

@@ -49,26 +49,12 @@ impl State {
     /// Returns why a node gets no secrets until a user unlocks it, if there is a reason.
     pub fn why_release_needs_consent(&self, node: &Node) -> Option<Message> {
         // A restore, which an administrator has confirmed, moves the control planes' keys aside.
-        let is_restoring = self.cluster_of(node).is_some_and(Cluster::is_restoring);
+        let is_expected = self.cluster_of(node).is_some_and(Cluster::is_restoring);
         let has_reverted = node.preflight.as_ref().is_some_and(|it| it.control_plane_pki < node.pki_reached);
         if node.instances.returns > 0 {
             Some(msg::duplicate_agent_seen())
         } else {
-            (has_reverted && node.has_joined() && !is_restoring).then(msg::key_revision_reverted)
+            (has_reverted && node.has_joined() && !is_expected).then(msg::key_revision_reverted)
         }
-    }
-
-    /// Records the key revision in a joined control plane's report, if it is the node's highest.
-    pub(crate) fn note_key_revision(&mut self, id: &NodeId) {
-        let Some(node) = self.nodes.get(id).filter(|node| node.is_control_plane() && node.has_joined()) else { return };
-        let current = self.cluster_of(node).map_or(0, |cluster| cluster.pki.revisions.control_plane);
-        let reported = node.preflight.as_ref().map_or(0, |report| report.control_plane_pki.min(current));
-        if let Some(node) = self.nodes.get_mut(id) {
-            node.pki_reached = node.pki_reached.max(reported);
-        }
-    }
-
-    pub(crate) fn cluster_of(&self, node: &Node) -> Option<&Cluster> {
-        self.clusters.get(&node.placement()?.cluster)
     }
 }

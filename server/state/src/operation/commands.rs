@@ -1,5 +1,10 @@
 //! State machine commands that cancel and retry operations of any kind.
 
+pub(crate) mod agent_upgrade;
+pub(crate) mod settle;
+pub(crate) mod steps;
+pub(crate) mod work;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{

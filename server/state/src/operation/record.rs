@@ -6,7 +6,7 @@ use muster_model::maintenance::{drain::DrainOptions, upgrade};
 use serde::{Deserialize, Serialize};
 
 use super::Kind;
-use crate::{ClusterId, NodeId, is_default, message::Message, record::JobKind};
+use crate::{ClusterId, NodeId, NodeName, is_default, message::Message, power::record::MachineWork, record::JobKind};
 
 /// Long-running work on a cluster or on some of its nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,9 +37,6 @@ pub struct Operation {
     /// Whether its steps keep to the maintenance windows, and leave drained nodes alone, because no user has asked for them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_automatic: bool,
-    /// The unfinished work on machines by node name, for the kinds that use BMCs.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub machines: BTreeMap<crate::NodeName, crate::power::record::MachineWork>,
 }
 
 /// Targets whose jobs have the same input, so that one of them can be the canary of the others.
@@ -103,6 +100,9 @@ pub struct Target {
     /// How far the current step is.
     #[serde(default, skip_serializing_if = "is_default")]
     pub progress: StepProgress,
+    /// The unfinished steps of a machine that is addressed by its name, because it may have no node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub machine: Option<(NodeName, MachineWork)>,
     /// The outcome for this node, or `None` while it is pending.
     #[serde(default, skip_serializing_if = "is_default")]
     pub outcome: Option<Outcome>,
@@ -145,6 +145,11 @@ impl Operation {
     /// Checks whether the operation has not ended.
     pub fn is_open(&self) -> bool {
         self.outcome.is_none()
+    }
+
+    /// Returns the machines that have unfinished steps, in the order of their names.
+    pub fn machines(&self) -> impl Iterator<Item = (&NodeName, &MachineWork)> {
+        self.targets.values().filter_map(|target| target.machine.as_ref()).map(|(name, work)| (name, work))
     }
 
     /// Checks whether `node` is a target that has no outcome yet.

@@ -1,16 +1,20 @@
 //! The command with which the leader advances the work on a machine.
 
+pub(crate) mod evidence;
+pub(crate) mod operation;
+pub(crate) mod place;
+pub(crate) mod request;
+
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ACTION_TTL_MS, Evidence, Position, PowerMove,
-    operation::success,
+    ACTION_TTL_MS, Evidence, Position, PowerMove, Task,
     provision::CLAIM_WINDOW_MS,
-    record::{Claim, Fence, InFlight, PowerState, PowerStep},
+    record::{Absence, Claim, Fence, InFlight, PowerState, PowerStep, Provision},
 };
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, Refusal, State,
-    command::{ApproveNode, RemovePendingNodes},
+    command::{ApproveNode, RemovePendingNodes, StartRemoval},
     limits,
     maintenance::commands::advance_maintenance::require,
     message::{Message, msg},
@@ -19,6 +23,7 @@ use crate::{
     record::{Node, Outcome},
     state::Context,
 };
+use operation::success;
 
 /// What the leader has planned or observed for a machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -254,5 +259,92 @@ impl State {
         self.change_machine(cluster, name, |machine| machine.fence = Some(fence));
         let text = if off_ms.is_some() { msg::fenced_by_bmc() } else { msg::fenced_by_user() };
         self.machine_event(Reason::NodeFenced, &text, cluster, name);
+    }
+
+    /// Suspends the binding of the node `id`, which is being removed, unless a reinstall or a fence still needs it.
+    pub(crate) fn suspend_own_binding(&mut self, id: &NodeId) {
+        let Some(own) = self.nodes.get(id).and_then(Node::placement).cloned() else { return };
+        let Some(cluster) = self.clusters.get(&own.cluster) else { return };
+        let is_reinstalled = cluster.place(&own.name).is_some_and(|place| place.cause == Absence::Reinstall);
+        if !is_reinstalled && !self.is_fenced(cluster, &own.name) {
+            self.suspend_binding(&own.cluster, &own.name, msg::its_node_was_removed());
+        }
+    }
+
+    /// Suspends the bindings that other names have to the hardware of the node `id`, which was just approved.
+    pub(crate) fn suspend_other_bindings(&mut self, id: &NodeId) {
+        let Some(node) = self.nodes.get(id).filter(|node| node.placement().is_some() && !self.has_own_bmc(node)) else {
+            return;
+        };
+        let mut others: Vec<(ClusterId, NodeName)> = Vec::new();
+        for cluster in self.clusters.values() {
+            let bound =
+                cluster.machines.iter().filter(|(_, it)| it.bmc.as_ref().is_some_and(|it| it.identity.is_node(node)));
+            let is_other =
+                |name: &&NodeName| node.placement().is_some_and(|it| it.cluster != cluster.id || it.name != **name);
+            others.extend(bound.map(|(name, _)| name).filter(is_other).map(|name| (cluster.id.clone(), name.clone())));
+        }
+        for (cluster, name) in others {
+            self.suspend_binding(&cluster, &name, msg::its_hardware_is_another_node());
+        }
+    }
+
+    fn suspend_binding(&mut self, cluster: &ClusterId, name: &NodeName, why: Message) {
+        let machine = self.clusters.get(cluster).and_then(|it| it.machines.get(name));
+        if machine.is_some_and(|it| it.bmc.is_some() && it.suspension.is_none()) {
+            let text = msg::bmc_is_suspended(&why, name);
+            self.change_machine(cluster, name, |machine| machine.suspension = Some(why));
+            self.machine_event(Reason::BmcChanged, &text, cluster, name);
+        }
+    }
+
+    /// Restarts the expiry of the power cuts that have only waited for the return of `name`.
+    pub(crate) fn pass_turn(&mut self, id: &ClusterId, name: &NodeName) {
+        let Some(Task { cluster, operation, .. }) = self.power_task(id, name) else { return };
+        let now_ms = self.now_ms;
+        let tasks = operation.machines().map(|(name, work)| Task { cluster, operation, name, work });
+        let waiting = tasks.filter(|task| task.is_pending_cut() && self.cut_deadline_ms(*task, now_ms).is_none());
+        for other in waiting.map(|task| task.name.clone()).collect::<Vec<NodeName>>() {
+            self.machine_work(id, &other).into_iter().for_each(|work| work.since_ms = now_ms);
+        }
+    }
+
+    /// Ends the reinstall of the node `id`, if it still waits for its turn.
+    pub(crate) fn cancel_queued_reinstall(&mut self, id: &NodeId) {
+        let Some(own) = self.nodes.get(id).and_then(Node::placement).cloned() else { return };
+        if self.power_task(&own.cluster, &own.name).is_some_and(|task| task.step() == Some(PowerStep::AwaitTurn)) {
+            self.end_machine_work(&own.cluster, &own.name, Outcome::Failed(msg::removal_cancelled()));
+        }
+    }
+
+    /// Ends the reinstalls of the same pool that wait behind that of `name`, unless it has succeeded. Each would
+    /// remove a node that may not return.
+    pub(crate) fn settle_reinstall_queue(&mut self, cluster: &ClusterId, name: &NodeName, outcome: &Outcome) {
+        let Some(ended) = self.power_task(cluster, name).filter(Task::has_begun_reinstall) else { return };
+        if matches!(outcome, Outcome::Succeeded(_)) {
+            return;
+        }
+        let pool_of = |provision: &Option<Provision>| provision.as_ref().map(|it| it.pool.clone());
+        let pool = pool_of(&ended.work.provision);
+        let queued = ended.operation.machines().filter(|(_, work)| work.steps.first() == Some(&PowerStep::AwaitTurn));
+        let of_pool = queued.filter(|(_, work)| pool_of(&work.provision) == pool);
+        for other in of_pool.map(|(other, _)| other.clone()).collect::<Vec<NodeName>>() {
+            self.end_machine_work(cluster, &other, Outcome::Failed(msg::earlier_reinstall_failed(name)));
+        }
+    }
+}
+
+impl Task<'_> {
+    /// Returns the command that removes the node which the task reinstalls.
+    pub(crate) fn removal(&self) -> Option<StartRemoval> {
+        self.work.provision.as_ref()?.removal().map(|removal| StartRemoval { now: self.work.is_urgent, ..removal })
+    }
+}
+
+impl Provision {
+    /// Returns the command that removes the former node, if there is one.
+    pub(crate) fn removal(&self) -> Option<StartRemoval> {
+        let nodes = [self.former.clone()?].into();
+        Some(StartRemoval { nodes, drain: self.drain.clone(), ..StartRemoval::default() })
     }
 }

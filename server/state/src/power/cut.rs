@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 
 use super::{
     Task,
-    record::{MachineWork, Outage, PowerState, PowerStep},
+    record::{Outage, PowerState, PowerStep},
 };
 use crate::{
-    ClusterId, NodeName, State,
-    disruption::Rule,
+    NodeName, State,
     etcd::quorum,
     message::{Message, msg},
     operation::Kind,
@@ -65,67 +64,10 @@ impl State {
         work.outage?.recovery(cluster, node).map(|sign| msg::node_has_recovered(&sign))
     }
 
-    /// Returns why the task must no longer cut its machine's power.
-    pub(super) fn why_cut_is_obsolete(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
-        #[cfg(feature = "testing")]
-        if crate::testing::Safeguard::Reason.is_removed() {
-            return None;
-        }
-        let has_expired = self.cut_deadline_ms(task, now_ms).is_some_and(|deadline_ms| now_ms >= deadline_ms);
-        let expiry = || msg::power_cut_expired(&self.cut_blocker(task, now_ms).unwrap_or_else(msg::request_not_sent));
-        self.recovery_since_request(task).or_else(|| has_expired.then(expiry))
-    }
-
-    /// Returns when the task's power cut expires, in Unix milliseconds. The fence of a dead machine does not,
-    /// and neither does a cut that only waits for its turn.
-    pub fn cut_deadline_ms(&self, task: Task<'_>, now_ms: u64) -> Option<u64> {
-        let Task { cluster, operation, name, work } = task;
-        let is_dead = operation.kind == Kind::Fence && self.is_known_dead(task);
-        let is_held = [Rule::Restore, Rule::DataChanged, Rule::Pause]
-            .into_iter()
-            .any(|rule| self.violation(rule, cluster, None, now_ms).is_some());
-        let is_ahead = |(other, work): (&NodeName, &MachineWork)| {
-            let is_cut = work.is_sent || work.was_read_off;
-            is_cut && cluster.place(other).is_some() && self.take_turns(cluster, name, other)
-        };
-        let awaits_turn = || !is_held && !work.is_sent && operation.machines.iter().any(is_ahead);
-        (task.is_pending_cut() && !is_dead && !awaits_turn()).then(|| work.since_ms + POWER_CUT_TTL_MS)
-    }
-
-    /// Restarts the expiry of the power cuts that have only waited for the return of `name`.
-    pub(super) fn pass_turn(&mut self, id: &ClusterId, name: &NodeName) {
-        let Some(Task { cluster, operation, .. }) = self.power_task(id, name) else { return };
-        let now_ms = self.now_ms;
-        let tasks = operation.machines.iter().map(|(name, work)| Task { cluster, operation, name, work });
-        let waiting = tasks.filter(|task| task.is_pending_cut() && self.cut_deadline_ms(*task, now_ms).is_none());
-        for other in waiting.map(|task| task.name.clone()).collect::<Vec<NodeName>>() {
-            self.machine_work(id, &other).into_iter().for_each(|work| work.since_ms = now_ms);
-        }
-    }
-
     /// Checks whether the task's machine shows no sign of life. Without its API, Muster cannot tell a dead
     /// cluster from one that it cannot reach.
     pub(super) fn is_known_dead(&self, Task { cluster, name, work, .. }: Task<'_>) -> bool {
         (cluster.is_connected() || work.is_urgent) && self.sign_of_life(cluster, name).is_none()
-    }
-
-    /// Checks whether the disruption policy can make one of two nodes wait for the other.
-    fn take_turns(&self, cluster: &Cluster, one: &NodeName, other: &NodeName) -> bool {
-        let Some((one, other)) = self.node_named(&cluster.id, one).zip(self.node_named(&cluster.id, other)) else {
-            return false;
-        };
-        let is_alone = |node: &Node| self.violation(Rule::LastNode, cluster, Some(node), self.now_ms).is_some();
-        cluster.pool_index(one) == cluster.pool_index(other)
-            || (one.is_control_plane() && other.is_control_plane())
-            || cluster.domain_of(one) != cluster.domain_of(other)
-            || is_alone(one)
-    }
-
-    /// Returns why the power of the task's machine must not be cut now.
-    pub(super) fn cut_blocker(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
-        let Task { cluster, name, work, .. } = task;
-        let of_etcd = || self.why_quorum_needs(cluster, &[name].into()).filter(|_| !work.allows_quorum_loss);
-        self.policy_blocker(task, now_ms).or_else(of_etcd)
     }
 
     /// Checks whether etcd must be asked before the power of the machine `name` is cut.

@@ -46,9 +46,8 @@ impl State {
         let fenced = cluster.fence(name).and_then(|fence| self.nodes.get(&fence.node));
         let node = fenced.or_else(|| self.node_named(&cluster.id, name));
         let removal = node.and_then(|node| node.maintenance.removal.as_ref());
-        let restore = cluster.restore.as_ref().filter(|_| cluster.is_restoring());
         removal.is_some_and(|it| it.powered_off && it.stage < RemovalStage::Delete)
-            || restore.is_some_and(|it| it.powered_off_names.contains(name))
+            || cluster.unfinished_restore().is_some_and(|it| it.powered_off_names.contains(name))
     }
 
     /// Returns why the fence of the machine `name` does not prove that it is off now, if it has a fence.

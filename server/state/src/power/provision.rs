@@ -5,8 +5,7 @@
 
 use super::{Evidence, PowerMove, Task, record::Provision};
 use crate::{
-    NodeName, Phase, State,
-    command::WipeDisk,
+    NodeName, State,
     message::{Message, msg},
     record::{Cluster, Node},
 };
@@ -15,7 +14,7 @@ use crate::{
 /// their memory for 10 minutes.
 pub(super) const CLAIM_WINDOW_MS: u64 = 15 * 60_000;
 
-fn fail(why: Message) -> Evidence {
+pub(crate) fn fail(why: Message) -> Evidence {
     Evidence::Allows(PowerMove::Fail(why))
 }
 
@@ -29,25 +28,6 @@ impl State {
             is_system.unwrap_or_else(|| row.is_some_and(|row| facts.fit(row)))
         };
         self.pending_machines().filter(claims).collect()
-    }
-
-    pub(super) fn removal_evidence(&self, task: Task<'_>) -> Evidence {
-        let former = task.work.provision.as_ref().and_then(|it| it.former.as_ref());
-        match former.and_then(|id| self.nodes.get(id)) {
-            Some(node) if node.maintenance.removal.is_none() => fail(msg::removal_cancelled()),
-            Some(node) => Evidence::Waiting(match &node.maintenance.failure {
-                Some(why) => msg::detail(&msg::node_is_being_removed(), why),
-                None => self
-                    .removal_move(node, self.now_ms)
-                    .and_then(Result::err)
-                    .unwrap_or_else(msg::node_is_being_removed),
-            }),
-            // A record that was only forgotten belongs to a machine that still runs, and may be an etcd member.
-            None if former.and_then(|id| self.removed_nodes.get(id)).is_none_or(|it| it.record.is_some()) => {
-                fail(msg::target_gone())
-            }
-            None => Evidence::Allows(PowerMove::Complete),
-        }
     }
 
     pub(super) fn enrolment_evidence(&self, task: Task<'_>, now_ms: u64) -> Evidence {
@@ -67,45 +47,6 @@ impl State {
             [first, second, ..] if *trusts_boot_network => fail(msg::row_has_two_claimants(&first.id, &second.id)),
             _ => Evidence::Allows(PowerMove::Complete),
         }
-    }
-
-    pub(super) fn join_evidence(&self, task: Task<'_>) -> Evidence {
-        let Task { cluster, name, work, .. } = task;
-        let Some(node) = self.node_named(&cluster.id, name) else {
-            let pool = work.provision.as_ref().map(|it| it.pool.as_str());
-            let awaits_approval = || Evidence::Waiting(msg::machine_awaits_approval(&pool, name));
-            return self.why_new_node_is_gone(task).map_or_else(awaits_approval, fail);
-        };
-        let has_stopped = node.failure.as_ref().is_some_and(|it| it.retry_at_ms == 0);
-        let is_from_disk = work.provision.as_ref().is_some_and(|it| it.former.is_some())
-            && !node.facts.runs_from_memory
-            && node.install.os_boot_id.is_none();
-        if node.locked.is_some() || has_stopped {
-            fail(node.message.clone())
-        } else if is_from_disk {
-            fail(msg::reinstall_booted_from_disk())
-        } else if node.phase == Phase::Ready {
-            Evidence::Allows(PowerMove::Complete)
-        } else if self.reinstall_consent(task).is_some() {
-            Evidence::Allows(PowerMove::ConsentToWipe)
-        } else {
-            Evidence::Waiting(node.message.clone())
-        }
-    }
-
-    /// Returns why the task's new node was removed, if that has happened during the current step.
-    fn why_new_node_is_gone(&self, Task { cluster, name, work, .. }: Task<'_>) -> Option<Message> {
-        cluster.past_names.revoked.get(name).filter(|removed_ms| **removed_ms >= work.since_ms)?;
-        Some(self.removed_as(&cluster.id, name.as_str()).map_or_else(msg::removed_by_user, |it| it.reason.clone()))
-    }
-
-    /// Returns the consent to overwrite the former node's system, if the new node may be given it now.
-    pub(super) fn reinstall_consent(&self, Task { cluster, name, work, .. }: Task<'_>) -> Option<WipeDisk> {
-        let (node, former) = self.node_named(&cluster.id, name).zip(work.provision.as_ref())?;
-        let disks = former.disks.iter().filter(|id| node.facts.disks.iter().any(|disk| disk.id == **id)).cloned();
-        let consent = WipeDisk { node: node.id.clone(), disks: disks.collect(), facts_revision: node.facts_revision };
-        let is_accepted = consent.disks.iter().all(|disk| consent.check(self, node, disk).is_ok());
-        (is_accepted && !consent.disks.is_empty()).then_some(consent)
     }
 
     pub(super) fn claim_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {

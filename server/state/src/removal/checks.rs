@@ -13,9 +13,9 @@ use muster_model::{
 
 use crate::{
     NodeId, State,
-    disruption::control_planes::why_unable,
     etcd::{addresses, check_removal, quorum},
     message::{Message, msg},
+    nodes::control_planes::why_unable,
     record::{Cluster, JobKind, Node, Removal, WatchedMember},
 };
 

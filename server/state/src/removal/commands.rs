@@ -1,5 +1,8 @@
 //! State machine commands for removing nodes from their clusters.
 
+pub(crate) mod operation;
+pub(crate) mod stages;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,

@@ -1,5 +1,9 @@
 //! State machine commands for restores.
 
+pub(crate) mod keys;
+pub(crate) mod operation;
+pub(crate) mod stages;
+
 use std::collections::BTreeSet;
 
 use muster_model::restore::RestoreTarget;
@@ -9,11 +13,10 @@ use super::{RestoreAction, keys::NewKeys};
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Refusal, State,
     command::{ApproveNode, RetryNode},
-    disruption::control_planes::why_unable,
     etcd::addresses,
     limits,
     message::{Message, msg},
-    nodes::commands::remove,
+    nodes::{commands::remove, control_planes::why_unable},
     record::{ApprovalStatus, Cluster, JobKind, Node, Restore, RestoreStage, Role, Snapshot},
     state::Context,
 };

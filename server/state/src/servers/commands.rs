@@ -342,3 +342,13 @@ fn prune_tombstones(state: &mut State, newest: u64) {
         state.servers.remove(&id);
     }
 }
+
+impl State {
+    /// Adds an event about a server.
+    pub(crate) fn server_event(&mut self, warning: bool, reason: Reason, message: Message, server: u64) {
+        self.event(warning, reason, message, None, None);
+        if let Some(event) = self.events.back_mut() {
+            event.server = Some(server);
+        }
+    }
+}

@@ -1,17 +1,22 @@
 //! State machine commands for users.
 
+pub(crate) mod scope;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_model::names::check_user_name;
 use serde::{Deserialize, Serialize};
 
-use super::grants::Grant;
-use super::settings::{Owner, SettingId};
+use super::{
+    grants::{Grant, Granting, user_of},
+    settings::{Owner, SettingId, SettingKind, Settings, changed},
+};
 use crate::{
-    ClusterId, Digest, Reason, Refusal, State, TokenId,
+    ClusterId, Command, Digest, Reason, Refusal, Request, State, TokenId,
+    audit::commands::Action,
     command::RevokeToken,
     limits,
-    message::{Message, msg},
+    message::{Message, ToMessage as _, msg},
     record::{HOST_USER_PREFIX, IssuedCredentials, OIDC_USER_PREFIX, Origin, User, UserRole, UserScope, host_user},
     state::{Change, Context},
 };
@@ -298,5 +303,130 @@ impl State {
         self.event(true, Reason::UserRevoked, text, None, None);
         self.request_backup();
         self.changes.push(Change::Fleet);
+    }
+
+    /// Returns the names of the users that are due for deletion.
+    pub(crate) fn expired_users(&self, now_ms: u64) -> impl Iterator<Item = &String> {
+        let cutoff_ms = self.wall_ms(now_ms).saturating_sub(limits::EXPIRED_USER_KEPT_MS);
+        let is_due = move |user: &User| {
+            user.expires_ms.is_some_and(|at| at <= cutoff_ms)
+                && user.sign_in.as_ref().is_none_or(|it| it.token_expires_ms <= cutoff_ms)
+        };
+        self.users.iter().filter(move |(_, user)| is_due(user)).map(|(name, _)| name)
+    }
+
+    pub(crate) fn delete_expired_users(&mut self, context: Context) {
+        for name in self.expired_users(context.now_ms).cloned().collect::<Vec<_>>() {
+            let Some(User { made, .. }) = self.users.remove(&name) else { continue };
+            // The lifetime of a join command starts only when its cluster exists.
+            made.tokens.iter().for_each(|id| self.revoke_bootstrap_token(id));
+            // Whoever added the user remains accountable for its servers, backups and settings.
+            let mut heir = None;
+            for (adder, user) in &mut self.users {
+                if user.made.users.remove(&name) {
+                    user.made.extend(made.clone());
+                    heir = Some(adder.clone());
+                }
+            }
+            if let Some(heir) = heir {
+                self.replace_author(&name, &heir);
+            }
+            self.changes.push(Change::UserGone(name));
+        }
+    }
+
+    /// Records what a command has granted, and by whom.
+    pub(crate) fn record_grants(&mut self, Granting { caller, mut credentials, before }: Granting) {
+        let user = caller.as_deref().and_then(user_of);
+        let by: Message = caller.as_deref().unwrap_or("muster").to_message();
+        for (owner, settings) in &before {
+            self.record_settings(owner, settings, user, &by);
+        }
+        // Of the tokens that come with a cluster file, only the needed ones were stored.
+        credentials.tokens.retain(|id| self.is_token_id_taken(id));
+        if let Some(user) = user.and_then(|name| self.users.get_mut(name)) {
+            user.made.extend(credentials);
+        }
+    }
+
+    /// Forgets who created the tokens, servers and settings that no longer exist.
+    pub(crate) fn prune_grants(&mut self) {
+        let mut users = std::mem::take(&mut self.users);
+        for user in users.values_mut() {
+            user.made.tokens.retain(|id| self.is_token_id_taken(id));
+            user.made.servers.retain(|id| self.servers.contains_key(id));
+        }
+        self.users = users;
+        self.prune_authors();
+    }
+
+    /// Audits the settings of `owner` that differ from those `before` a command, and records `user` as
+    /// their author. `by` is the caller as the audit log names it.
+    pub(crate) fn record_settings(&mut self, owner: &Owner, before: &Settings, user: Option<&str>, by: &Message) {
+        let (after, author) = (self.settings_of(owner), user.map(|user| self.author(user)));
+        let mut all = self.authors.remove(&owner.key()).unwrap_or_default();
+        let kept: BTreeSet<String> = after.keys().filter(|id| before.contains_key(id)).map(SettingId::key).collect();
+        all.retain(|key, _| kept.contains(key));
+        for (id, setting) in changed(before, &after) {
+            if id.kind.has_audit_record() {
+                let what = msg::setting(&id.kind.to_string(), &setting.description);
+                self.add_audit_record(Action::new(by.clone(), "GrantAccess", what));
+            }
+            let Some(author) = &author else { continue };
+            let authors = all.entry(id.key()).or_default();
+            authors.retain(|earlier| !id.kind.is_replaced_whole() && !earlier.is_same_as(author));
+            authors.push(author.clone());
+            if authors.len() > AUTHORS_MAX {
+                authors.remove(0);
+            }
+        }
+        if !all.is_empty() {
+            self.authors.insert(owner.key(), all);
+        }
+    }
+
+    /// Makes `heir` accountable for the settings of the deleted user `name`.
+    pub(crate) fn replace_author(&mut self, name: &str, heir: &str) {
+        let heir = self.author(heir);
+        let all = self.authors.values_mut().flat_map(BTreeMap::values_mut).flatten();
+        all.filter(|author| author.user == name).for_each(|author| author.clone_from(&heir));
+    }
+
+    /// Forgets the authors of the records that no longer exist.
+    pub(crate) fn prune_authors(&mut self) {
+        let owners: BTreeSet<String> = self.owners().map(|owner| owner.key()).collect();
+        self.authors.retain(|key, _| owners.contains(key));
+    }
+
+    /// Shortens the tokens that `command` creates or renews to the remaining access of its caller.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most commands create no token")]
+    pub(crate) fn limit_token_lifetimes(&self, request: Option<&Request>, command: &mut Command) {
+        let Some(mut limit_ms) = request.and_then(|it| self.remaining_access_ms(&it.caller, self.now_ms)) else {
+            return;
+        };
+        let ttl_ms = match command {
+            Command::CreateEnrolmentToken(it) => &mut it.ttl_ms,
+            Command::CreateServerToken(it) => &mut it.ttl_ms,
+            Command::CreateCluster(it) => &mut it.tokens.ttl_ms,
+            Command::UpdateCluster(it) => &mut it.tokens.ttl_ms,
+            Command::RenewEnrolmentToken(it) => {
+                // The limit must not turn a renewal into a reduction.
+                let expires_ms = self.enrolment_tokens.get(&it.id).map_or(0, |token| token.expires_ms);
+                limit_ms = limit_ms.max(expires_ms.saturating_sub(self.now_ms));
+                &mut it.ttl_ms
+            }
+            _ => return,
+        };
+        *ttl_ms = limit_ms.min(*ttl_ms);
+    }
+}
+
+/// The maximum number of authors that are kept for one setting. Earlier ones are only in the audit log.
+const AUTHORS_MAX: usize = 32;
+
+impl SettingKind {
+    /// Checks whether a change leaves nothing of what earlier authors set or knew.
+    const fn is_replaced_whole(self) -> bool {
+        matches!(self, Self::Artifact | Self::ClientSecret | Self::Password | Self::BmcPassword | Self::Kubeconfig)
     }
 }

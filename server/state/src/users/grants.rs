@@ -8,8 +8,7 @@ use std::collections::BTreeSet;
 
 use super::settings::{Author, Owner, SettingId, SettingKind, Settings};
 use crate::{
-    ClusterId, Command, Request, State, TokenId,
-    message::{Message, ToMessage as _},
+    ClusterId, State, TokenId,
     record::{BootstrapToken, BootstrapTokenState, IssuedCredentials, TokenStatus},
 };
 
@@ -75,9 +74,9 @@ pub(crate) struct Granted {
 
 /// What a command is about to grant, and the settings before it.
 pub(crate) struct Granting {
-    caller: Option<String>,
-    credentials: IssuedCredentials,
-    before: Vec<(Owner, Settings)>,
+    pub(crate) caller: Option<String>,
+    pub(crate) credentials: IssuedCredentials,
+    pub(crate) before: Vec<(Owner, Settings)>,
 }
 
 /// A user, and those who have their access from that user, directly or not.
@@ -135,38 +134,6 @@ pub(super) fn user_of(caller: &str) -> Option<&str> {
 }
 
 impl State {
-    /// Notes what `command` would grant. Call it before the command is applied.
-    pub(crate) fn prepare_grants(&self, request: Option<&Request>, command: &Command) -> Option<Granting> {
-        let Granted { caller, credentials, owners } = command.granted()?;
-        let before = owners.into_iter().map(|owner| (owner.clone(), self.settings_of(&owner))).collect();
-        Some(Granting { caller: caller.or_else(|| request.map(|it| it.caller.clone())), credentials, before })
-    }
-
-    /// Records what a command has granted, and by whom.
-    pub(crate) fn record_grants(&mut self, Granting { caller, mut credentials, before }: Granting) {
-        let user = caller.as_deref().and_then(user_of);
-        let by: Message = caller.as_deref().unwrap_or("muster").to_message();
-        for (owner, settings) in &before {
-            self.record_settings(owner, settings, user, &by);
-        }
-        // Of the tokens that come with a cluster file, only the needed ones were stored.
-        credentials.tokens.retain(|id| self.is_token_id_taken(id));
-        if let Some(user) = user.and_then(|name| self.users.get_mut(name)) {
-            user.made.extend(credentials);
-        }
-    }
-
-    /// Forgets who created the tokens, servers and settings that no longer exist.
-    pub(crate) fn prune_grants(&mut self) {
-        let mut users = std::mem::take(&mut self.users);
-        for user in users.values_mut() {
-            user.made.tokens.retain(|id| self.is_token_id_taken(id));
-            user.made.servers.retain(|id| self.servers.contains_key(id));
-        }
-        self.users = users;
-        self.prune_authors();
-    }
-
     /// Returns what user `name` has created and is still valid, each with its creator. It includes the
     /// grants of the users that `name` added, and of those who signed in through an issuer that `name`
     /// changed. The search does not descend into the user `asker`, who requested the list.

@@ -6,23 +6,18 @@
 
 mod cluster_file;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-pub(crate) use cluster_file::of_cluster_file;
-
 use crate::{
     ClusterId, Digest, NodeName, Refusal, State,
-    audit::Action,
     message::{Message, ToMessage as _, msg},
     record::{AccessRule, IssuerSpec, OidcIdentity},
     size_limit::bytes_of,
 };
-
-/// The maximum number of authors that are kept for one setting. Earlier ones are only in the audit log.
-const AUTHORS_MAX: usize = 32;
+pub(crate) use cluster_file::of_cluster_file;
 
 /// The maximum size of a setting's description, in bytes of JSON. It keeps the rendered text below
 /// [`limits::TEXT_MAX`], where it would be cut off.
@@ -47,7 +42,7 @@ pub enum Owner {
 
 impl Owner {
     /// Returns the owner's key in [`Authors`].
-    fn key(&self) -> String {
+    pub(crate) fn key(&self) -> String {
         match self {
             Self::Issuer(name) => format!("issuer/{name}"),
             Self::ClusterFile(id) => format!("cluster/{id}"),
@@ -102,7 +97,7 @@ pub enum SettingKind {
 impl SettingKind {
     /// Checks whether each such setting gets an audit record of its own. The record of an issuer or a
     /// cluster file could not hold them all.
-    const fn has_audit_record(self) -> bool {
+    pub(crate) const fn has_audit_record(self) -> bool {
         match self {
             Self::Issuer
             | Self::IssuerRule
@@ -122,11 +117,6 @@ impl SettingKind {
             | Self::BmcPassword
             | Self::Kubeconfig => false,
         }
-    }
-
-    /// Checks whether a change leaves nothing of what earlier authors set or knew.
-    const fn is_replaced_whole(self) -> bool {
-        matches!(self, Self::Artifact | Self::ClientSecret | Self::Password | Self::BmcPassword | Self::Kubeconfig)
     }
 }
 
@@ -154,7 +144,7 @@ impl SettingId {
     }
 
     /// Returns the setting's key in [`Authors`].
-    fn key(&self) -> String {
+    pub(crate) fn key(&self) -> String {
         format!("{}/{}", self.kind, self.name)
     }
 }
@@ -205,7 +195,10 @@ fn digest_of(value: &impl Serialize) -> Digest {
 }
 
 /// Returns the settings in `after` that are new or changed.
-fn changed<'a>(before: &'a Settings, after: &'a Settings) -> impl Iterator<Item = (&'a SettingId, &'a Setting)> {
+pub(crate) fn changed<'a>(
+    before: &'a Settings,
+    after: &'a Settings,
+) -> impl Iterator<Item = (&'a SettingId, &'a Setting)> {
     after
         .iter()
         .filter(|(id, new)| new.version.is_some() && before.get(id).is_none_or(|old| old.version != new.version))
@@ -319,43 +312,5 @@ impl State {
         let all = self.authors.get(&Owner::Issuer(name.to_owned()).key()).into_iter().flatten();
         let secret = SettingId::new(SettingKind::ClientSecret, "").key();
         all.filter(move |(key, _)| **key != secret).flat_map(|(_, authors)| authors)
-    }
-
-    /// Audits the settings of `owner` that differ from those `before` a command, and records `user` as
-    /// their author. `by` is the caller as the audit log names it.
-    pub(super) fn record_settings(&mut self, owner: &Owner, before: &Settings, user: Option<&str>, by: &Message) {
-        let (after, author) = (self.settings_of(owner), user.map(|user| self.author(user)));
-        let mut all = self.authors.remove(&owner.key()).unwrap_or_default();
-        let kept: BTreeSet<String> = after.keys().filter(|id| before.contains_key(id)).map(SettingId::key).collect();
-        all.retain(|key, _| kept.contains(key));
-        for (id, setting) in changed(before, &after) {
-            if id.kind.has_audit_record() {
-                let what = msg::setting(&id.kind.to_string(), &setting.description);
-                self.add_audit_record(Action::new(by.clone(), "GrantAccess", what));
-            }
-            let Some(author) = &author else { continue };
-            let authors = all.entry(id.key()).or_default();
-            authors.retain(|earlier| !id.kind.is_replaced_whole() && !earlier.is_same_as(author));
-            authors.push(author.clone());
-            if authors.len() > AUTHORS_MAX {
-                authors.remove(0);
-            }
-        }
-        if !all.is_empty() {
-            self.authors.insert(owner.key(), all);
-        }
-    }
-
-    /// Makes `heir` accountable for the settings of the deleted user `name`.
-    pub(super) fn replace_author(&mut self, name: &str, heir: &str) {
-        let heir = self.author(heir);
-        let all = self.authors.values_mut().flat_map(BTreeMap::values_mut).flatten();
-        all.filter(|author| author.user == name).for_each(|author| author.clone_from(&heir));
-    }
-
-    /// Forgets the authors of the records that no longer exist.
-    pub(super) fn prune_authors(&mut self) {
-        let owners: BTreeSet<String> = self.owners().map(|owner| owner.key()).collect();
-        self.authors.retain(|key, _| owners.contains(key));
     }
 }

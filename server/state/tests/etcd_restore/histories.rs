@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::{
     Command, CommandEnvelope, NodeId,
-    command::{
-        ControlMaintenance, JobOutcome, MaintenanceAction, RecordNodeDeletion, RemoveNode, Report, RestoreCluster,
-    },
+    command::{JobOutcome, RecordNodeDeletion, RemoveNode, Report, RestoreCluster},
     record::{JobKind, RestoreStage},
     restore::{RestoreAction, RestoreProgress},
 };
@@ -129,7 +127,7 @@ impl Model {
             4 => self.send(self.request().into()),
             5 if exists => self.send(on(&self.world, machine, self.request()).into()),
             6 if b % 4 == 0 => {
-                self.send(ControlMaintenance { cluster: c1(), action: MaintenanceAction::CancelRollout }.into());
+                self.send(muster_state::testing::cancellation(&self.world.state, &c1()).into());
             }
             7 if b % 4 == 0 && cluster(&self.world).is_restoring() => {
                 self.send(RemoveNode { node, reason: String::new(), force: true }.into());

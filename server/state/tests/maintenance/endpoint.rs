@@ -66,7 +66,7 @@ fn reverting_a_cancelled_change_switches_back_only_the_nodes_that_had_switched()
     let (mut fleet, old) = running();
     fleet.move_endpoint(&old, NEXT, true);
     let job = fleet.run_to(&id(2), UpdateKubeconfigs);
-    fleet.world.done(steer(MaintenanceAction::CancelRollout));
+    fleet.world.done(muster_state::testing::cancellation(&fleet.world.state, &"c1".into()));
     fleet.execute(&job);
     fleet.run();
     fleet.take_jobs();

@@ -93,7 +93,7 @@ fn rollout_requests_a_backup_when_it_completes_fails_or_is_cancelled() {
     let job = fleet.run_to(&id(2), JobKind::UpdateControlPlane);
     fleet.end(&job, failed("unknown flag"));
     assert_eq!(fleet.world.state.backups.requested, 2);
-    fleet.world.done(steer(MaintenanceAction::CancelRollout));
+    fleet.world.done(muster_state::testing::cancellation(&fleet.world.state, &"c1".into()));
     assert_eq!(fleet.world.state.backups.requested, 3);
 }
 

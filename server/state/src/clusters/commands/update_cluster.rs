@@ -8,6 +8,8 @@ use crate::enrolment::commands::enrol::correct_queue;
 use crate::{
     ClusterId, NodeId, NodeName, NodeTokens, Reason, Refusal, State,
     command::StartRollout,
+    conflict::NewWork,
+    conflict::OpenWork,
     limits,
     message::msg,
     record::{Cluster, ClusterSpec, Generation, Node, TokenStatus},
@@ -162,7 +164,7 @@ impl UpdateCluster {
         let has_host_settings = stored.is_deferred || stored.desired().settings.host != next.desired().settings.host;
         // A repair needs no API.
         let is_repair = request.options.overwrite_drift
-            && !cluster.is_restoring()
+            && !NewWork::Rollout.is_held_by(OpenWork::Restore, cluster)
             && state.control_planes(&cluster.id).any(|node| node.may_need_repair(cluster));
         has_host_settings
             && !is_repair

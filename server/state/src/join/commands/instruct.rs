@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State, TokenId,
+    conflict::NewWork,
     message::{Message, msg},
     record::{Job, JobKind, Labelling, LockKind, Node, Placement, Purpose, Role},
     state::Context,
@@ -74,11 +75,8 @@ impl Instruct {
             return Some(msg::steps_do_not_match_role());
         }
         let Some(cluster) = state.clusters.get(&place.cluster) else { return Some(msg::cluster_gone()) };
-        if cluster.is_restoring() {
-            return Some(msg::cluster_is_restored());
-        }
-        if cluster.has_changed_data() {
-            return Some(msg::pause_data_changed());
+        if let Some(why) = NewWork::Join.why_held(cluster, Some(node)) {
+            return Some(why);
         }
         if place.role == Role::ControlPlane && !cluster.workers_only.is_empty() {
             return Some(msg::workers_only(&cluster.workers_only));

@@ -10,10 +10,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
-    command::{Publication, RemovalStep},
+    command::RemovalStep,
     disruption::Disruption,
+    maintenance::record::Publication,
+    maintenance::record::Rollout,
     maintenance::record::{Cycle, Hold, Position, Purpose, Stage, StageEntry, Step},
     message::{Message, ToMessage, msg},
+    operation::Kind,
     record::{Cluster, JobKind, JobKinds},
     state::Context,
 };
@@ -140,15 +143,7 @@ impl AdvanceMaintenance {
                 enter_stage(state, id, stage);
             }
             MaintenanceMove::EndRun => {
-                // A generation's late workers are updated by the next rollout.
-                let is_complete = cluster.rolling_generation().is_some()
-                    || state.nodes_of(id).all(|node| !cluster.needs_of(node).contains(JobKind::UpdateKubelet));
-                let is_proven = cluster.maintenance.running().is_some_and(|it| {
-                    it.rotation.is_none()
-                        || (it.publication == Publication::Done
-                            && state.nodes_of(id).all(|node| cluster.rotation_needs(node) == JobKinds::default()))
-                });
-                require(is_proven && is_complete && state.are_control_planes_updated(cluster))?;
+                require(cluster.maintenance.running().is_some_and(|rollout| is_run_complete(state, cluster, rollout)))?;
                 end_run(state, id);
             }
             MaintenanceMove::StartJob { node, kind, argument } => start_job::apply(state, id, &node, kind, argument)?,
@@ -311,6 +306,18 @@ fn describe_endpoint_switch(cluster: &Cluster) -> Option<Message> {
     switches.then(|| msg::stage_switch_endpoint(&generation.settings.endpoint))
 }
 
+/// Checks whether the current run of `rollout` has updated all that it must.
+fn is_run_complete(state: &State, cluster: &Cluster, rollout: &Rollout) -> bool {
+    let nodes = || state.nodes_of(&cluster.id);
+    // A generation's late workers are updated by the next rollout.
+    let has_kubelets = cluster.rolling_generation().is_some()
+        || nodes().all(|node| !cluster.needs_of(node).contains(JobKind::UpdateKubelet));
+    let has_keys = rollout.kind() != Kind::CaRotation
+        || (rollout.publication == Publication::Done
+            && nodes().all(|node| cluster.rotation_needs(rollout, node) == JobKinds::default()));
+    has_kubelets && has_keys && state.are_control_planes_updated(cluster)
+}
+
 fn end_run(state: &mut State, id: &ClusterId) {
     if state.end_rotation_pass(id) {
         return enter_stage(state, id, Stage::Check);
@@ -331,7 +338,7 @@ fn end_run(state: &mut State, id: &ClusterId) {
     }
     upgrade.ended_ms = now_ms;
     let (number, seconds) = (upgrade.number, (now_ms - upgrade.began_ms) / 1000);
-    let done = if upgrade.rotation.is_some() {
+    let done = if upgrade.kind() == Kind::CaRotation {
         msg::rollout_completed(&upgrade.target())
     } else if upgrade.releases.is_empty() {
         msg::configuration_rollout_completed(&upgrade.last_generation, &seconds)

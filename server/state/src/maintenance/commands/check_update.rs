@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, Refusal, State,
-    disruption::control_planes::why_unable,
+    conflict::NewWork,
     limits,
     message::msg,
+    nodes::control_planes::why_unable,
     record::{Job, JobInput, JobKind, Node},
     state::Context,
 };
@@ -39,7 +40,7 @@ pub struct CheckUpdate {
 impl CheckUpdate {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(u64, u64), Refusal> {
         let cluster = state.cluster(&self.cluster)?;
-        let is_paused = cluster.safety_pause().is_some();
+        let may_check = NewWork::UpdateCheck.may_start(cluster, None);
         if !(1..=limits::RELEASES_MAX).contains(&self.releases.len()) {
             return Err(Refusal::invalid("releases", msg::invalid_release_count(&limits::RELEASES_MAX)));
         }
@@ -48,7 +49,7 @@ impl CheckUpdate {
             return Err(Refusal::invalid("releases", msg::invalid_release(&claim::word(&release.version))));
         }
         let mut jobs: Vec<(NodeId, Target)> = Vec::new();
-        for node in state.nodes_of(&self.cluster).filter(|node| !is_paused && can_check(node)) {
+        for node in state.nodes_of(&self.cluster).filter(|node| may_check && can_check(node)) {
             let needed = self.releases.iter().filter(|release| node.needs_download(release));
             // The plan reports a missing bundle itself.
             for release in needed.filter(|release| state.missing_bundle(cluster, node, release).is_none()) {

@@ -15,7 +15,7 @@ use crate::{
         record::{Cycle, MaintenanceRequest, Purpose, Step},
     },
     message::{Message, msg},
-    operation::{Kind, steps::why_refused},
+    operation::{Kind, policy::why_refused},
     record::{Cluster, Node},
     state::Context,
 };
@@ -74,6 +74,15 @@ pub enum NodeAction {
 }
 
 impl NodeAction {
+    /// Returns the action's row of the conflict table. The steps of an operation have their own.
+    fn work(self) -> Option<NewWork> {
+        if self == Self::Skip {
+            Some(NewWork::NodeUpdate)
+        } else {
+            matches!(self, Self::Drain | Self::Reboot).then_some(NewWork::Drain)
+        }
+    }
+
     /// Returns the kind of operation that the action starts, if any.
     fn kind(self) -> Option<Kind> {
         match self {
@@ -192,9 +201,7 @@ impl MaintainNodes {
         } else if let Some(kind) = self.action.kind_with_steps() {
             return why_refused(cluster, node, kind);
         }
-        if matches!(self.action, NodeAction::Drain | NodeAction::Reboot)
-            && let Some(why) = NewWork::Drain.refusal(cluster, Some(node))
-        {
+        if let Some(why) = self.action.work().and_then(|work| work.refusal(cluster, Some(node))) {
             return Some(why);
         }
         let is_queued = |purpose| own.request.as_ref().is_some_and(|request| request.purpose == purpose);
@@ -203,7 +210,6 @@ impl MaintainNodes {
             NodeAction::Retry if own.failure.is_none() => msg::no_failed_maintenance(),
             NodeAction::Retry => return None,
             NodeAction::Uncordon if own.removal.as_ref().is_some_and(|it| it.is_final) => msg::removal_is_final(),
-            NodeAction::Skip if own.removal.is_some() => msg::removal_excludes_action(),
             NodeAction::Skip if own.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Verifying) => return None,
             NodeAction::Skip if !is_upgraded => msg::cluster_not_upgrading(),
             NodeAction::Skip if node.is_control_plane() => msg::cannot_skip_control_plane(),

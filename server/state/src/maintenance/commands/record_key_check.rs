@@ -5,7 +5,7 @@ use crate::{
     ClusterId, NodeId, Refusal, State,
     maintenance::record::KeyClearance,
     message::msg,
-    record::{Cluster, Generation, Job, Node},
+    record::{Cluster, Job, Node},
     state::Context,
 };
 
@@ -102,11 +102,6 @@ impl Job {
 }
 
 impl Cluster {
-    /// Returns the generation that the running rollout applies now, if any.
-    pub fn rolling_generation(&self) -> Option<&Generation> {
-        self.configuration.generation(self.maintenance.running()?.generation()?)
-    }
-
     /// Returns the valid clearance of `node`, if it has one.
     pub fn key_clearance(&self, node: &Node, now_ms: u64) -> Option<&KeyClearance> {
         let from_ms = self.maintenance.stage_ms().max(now_ms.saturating_sub(CLEARANCE_VALID_MS));

@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 use super::advance_maintenance::enter_stage;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
-    command::Publication,
     conflict::{NewWork, OpenWork},
     limits,
     maintenance::record::{Purpose, Rollout, RolloutOptions, Stage},
     message::{Message, ToMessage, msg},
+    operation::Kind,
     record::{Cluster, JobKind, Node, Outcome},
     state::Context,
 };
@@ -51,7 +51,9 @@ impl StartRollout {
 
     /// Checks whether the cluster's running rollout already does what this command asks for.
     pub fn is_running(&self, cluster: &Cluster) -> bool {
-        let Some(running) = cluster.maintenance.running().filter(|it| it.rotation.is_none()) else { return false };
+        let Some(running) = cluster.maintenance.running().filter(|it| it.kind() != Kind::CaRotation) else {
+            return false;
+        };
         let has_generations = cluster.configuration.pending.iter().all(|it| running.generations.contains(&it.number));
         let has_release = self.releases.last().is_none_or(|own| {
             let is_same = |other: &Release| own.version == other.version && (own.files.is_empty() || own == other);
@@ -113,7 +115,7 @@ impl StartRollout {
     /// Starts the rollout. Call this only after [`Self::check`] has succeeded.
     pub(crate) fn start(self, state: &mut State, now_ms: u64) {
         let Ok(cluster) = state.cluster(&self.cluster) else { return };
-        if cluster.pki.rotation.is_some() {
+        if matches!(NewWork::Rollout.holder(cluster, None), Some(OpenWork::RotationPass | OpenWork::StoppedRotation)) {
             return;
         } else if self.is_running(cluster) {
             state.request_rollout_operation(&self.cluster);
@@ -245,7 +247,8 @@ impl State {
     /// must not end such an upgrade.
     pub(crate) fn protected_upgrade<'a>(&self, cluster: &'a Cluster) -> Option<&'a Rollout> {
         let upgrade = cluster.maintenance.running().filter(|rollout| !rollout.releases.is_empty());
-        upgrade.filter(|_| !cluster.is_restoring() && !self.has_failed_rollout(cluster))
+        upgrade
+            .filter(|_| !NewWork::Rollout.is_held_by(OpenWork::Restore, cluster) && !self.has_failed_rollout(cluster))
     }
 
     /// Records that the cluster's new generations wait for their rollout, and cancels that of the former ones.
@@ -272,13 +275,5 @@ impl State {
         self.event(true, Reason::RolloutEnded, text, Some(id.clone()), None);
         self.record_maintenance_progress(id);
         self.touch_cluster(id);
-    }
-
-    /// Checks whether a failure has stopped the cluster's running rollout.
-    pub fn has_failed_rollout(&self, cluster: &Cluster) -> bool {
-        cluster.maintenance.running().is_some_and(|rollout| {
-            matches!(rollout.publication, Publication::Failed(_))
-                || self.nodes_of(&cluster.id).any(|node| node.maintenance.failure.is_some())
-        })
     }
 }

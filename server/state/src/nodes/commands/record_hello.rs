@@ -8,10 +8,10 @@ use crate::{
     facts::{Facts, Preflight},
     limits,
     message::msg,
+    nodes::record::SERVER_CHECK,
     record::{Attachment, JobKinds, Node},
     state::Context,
 };
-use crate::{command, join};
 
 /// Records that a node's agent has connected, with the agent's version and the machine's current
 /// facts.
@@ -66,7 +66,7 @@ impl RecordHello {
         let node = state.node(&self.node)?;
         let (facts, mut preflight) = (cloned_identity::own_facts(state, node, self.facts), self.preflight.bounded());
         // A machine must not report findings under the server's check name.
-        preflight.findings.retain(|finding| finding.check != command::SERVER_CHECK);
+        preflight.findings.retain(|finding| finding.check != SERVER_CHECK);
         let has_new_id = node.boot_id.is_empty() || node.facts.machine_id != facts.machine_id;
         if node.facts != facts {
             state.change_node(&self.node, |node| {
@@ -135,7 +135,6 @@ fn record_responsive(state: &mut State, id: &NodeId) {
 fn comparable(report: &Preflight) -> Preflight {
     // Offsets below 1 minute are harmless, and larger ones are reported as findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;
-    let findings =
-        report.findings.iter().filter(|finding| finding.check != join::commands::SERVER_CHECK).cloned().collect();
+    let findings = report.findings.iter().filter(|finding| finding.check != SERVER_CHECK).cloned().collect();
     Preflight { clock_offset_ms, findings, ..report.clone() }
 }

@@ -1,7 +1,7 @@
 //! What each command that is marked `Grants` creates.
 
-use super::{Granted, GrantsAccess};
-use crate::{NodeTokens, TokenId, command, record::IssuedCredentials, users::settings::Owner};
+use super::{Granted, Granting, GrantsAccess};
+use crate::{Command, NodeTokens, Request, State, TokenId, command, record::IssuedCredentials, users::settings::Owner};
 
 impl Granted {
     fn credentials(credentials: IssuedCredentials) -> Self {
@@ -131,5 +131,14 @@ impl GrantsAccess for command::SetBmc {
 impl GrantsAccess for command::AddArtifact {
     fn granted(&self) -> Granted {
         Granted::default().with_settings_of(Owner::Artifacts)
+    }
+}
+
+impl State {
+    /// Notes what `command` would grant. Call it before the command is applied.
+    pub(crate) fn prepare_grants(&self, request: Option<&Request>, command: &Command) -> Option<Granting> {
+        let Granted { caller, credentials, owners } = command.granted()?;
+        let before = owners.into_iter().map(|owner| (owner.clone(), self.settings_of(&owner))).collect();
+        Some(Granting { caller: caller.or_else(|| request.map(|it| it.caller.clone())), credentials, before })
     }
 }

@@ -8,10 +8,8 @@ use muster_model::configuration::{
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{
-        KeyCheck, Publication, RecordAutomaticPlan, RecordConfigMapDrift, RecordKeyCheck, RecordPublication,
-        UpdateCluster,
-    },
+    command::{KeyCheck, RecordAutomaticPlan, RecordConfigMapDrift, RecordKeyCheck, RecordPublication, UpdateCluster},
+    maintenance::record::Publication,
     record::{Generation, SealedSecret},
 };
 

@@ -120,6 +120,7 @@ pub(super) fn add_to(world: &mut World) {
     world.done(upgrade(&["v1.37.0"]));
     world.done(steer(MaintenanceAction::Pause));
     let target = Target {
+        machine: None,
         name: "w1".into(),
         since_ms: 1,
         is_urgent: true,

@@ -145,6 +145,7 @@ impl Cluster {
         let exemption = [(it.may_repair, Exemption::All), (it.ignores_addons, Exemption::Addons)];
         NodeView {
             domain: 0,
+            holds_domain: false,
             agent: if it.able { Agent::Ready } else { Agent::Unable },
             availability: select(availability).next().unwrap_or_default(),
             readiness: Readiness::Ready,

@@ -5,7 +5,7 @@
 use super::Enrol;
 use crate::{
     NodeId, Reason, Refusal, State,
-    audit::Action,
+    audit::commands::Action,
     facts::Facts,
     limits,
     message::msg,

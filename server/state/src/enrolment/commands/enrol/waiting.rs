@@ -5,7 +5,7 @@
 use super::{admission::find_returning_node, device_key, remove_replaced_node};
 use crate::{
     NodeId, State,
-    audit::Action,
+    audit::commands::Action,
     record::{ApprovalStatus, Node, Placement},
 };
 

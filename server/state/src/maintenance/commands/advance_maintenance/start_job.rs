@@ -5,13 +5,15 @@ use muster_model::job::{JobArgument, UndrainedReboot};
 use super::require;
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
-    disruption::{Override, control_planes::why_unable},
+    conflict::NewWork,
+    disruption::Override,
     maintenance::{
         Progress,
+        policy::REPAIR_OVERRIDES,
         record::{Cycle, Purpose, Stage, Step},
-        recovery::REPAIR_OVERRIDES,
     },
     message::msg,
+    nodes::control_planes::why_unable,
     record::{Cluster, Job, JobInput, JobKind, Node},
 };
 
@@ -91,9 +93,9 @@ fn check(
     if cycle.is_some() {
         return started(is_drained && kind != JobKind::Reboot);
     }
-    let rollout = cluster.maintenance.running().filter(|_| node.maintenance.removal.is_none())?;
+    let rollout = cluster.maintenance.running().filter(|_| NewWork::NodeUpdate.may_start(cluster, Some(node)))?;
     if kind == JobKind::RepairControlPlane {
-        return cluster.is_repair_due(node).then_some(REPAIR_OVERRIDES);
+        return cluster.is_repair_due(rollout, node).then_some(REPAIR_OVERRIDES);
     }
     let needs = cluster.needs_of(node);
     // Everything else follows the download and the snapshot, and the kubelet's update needs a drain.

@@ -2,7 +2,7 @@
 
 use crate::{
     Digest, NodeId, Reason, Refusal, State,
-    audit::Action,
+    audit::commands::Action,
     message::msg,
     nodes::commands::lock_as_copied,
     record::{Identity, VerifiedDeviceKey},
