@@ -111,3 +111,16 @@ fn agent_that_returns_late_is_not_allowed_to_remove_a_key() {
     model.observe();
     assert!(allowed_keys(&model) == 0 && status(&model).contains("scanned again"), "{}", model.describe());
 }
+
+#[test]
+fn target_of_a_restore_is_not_removed_like_a_machine_that_never_joined() {
+    let off = [Op::Snapshot, Op::Inject(2, Fault::PoweredOff), Op::Inject(0, Fault::PoweredOff)];
+    let mut model = Model::after(&[&off[..], &[Op::RestoreCluster(0)]].concat());
+    while model.cluster().is_restoring() {
+        model.run_op(Op::Remove(1, Urgency::Normal));
+        assert!(model.node(1).is_some() && model.last_refusal.contains("restored"), "{}", model.describe());
+        model.run_op(Op::Tick(1));
+        model.assert_no_violation();
+    }
+    model.recover().assert_no_violation();
+}

@@ -301,6 +301,8 @@ fn cluster_of_member<'a>(state: &'a State, node: &Node) -> Result<Option<&'a Clu
     let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { return Ok(None) };
     let is_member = node.has_joined()
         || node.maintenance.removal.is_some()
+        // Its join is forgotten, but it may already run the restored etcd.
+        || state.is_restore_target(node)
         // The kubelet of such a worker may have registered a Node.
         || (!node.is_control_plane() && (node.is_returning() || !node.has_stopped()))
         || (cluster.initialised
