@@ -310,11 +310,12 @@ impl WaitFormatter<'_> {
             node.has_joined() && !is_of_rollout && !own.removal.as_ref().is_some_and(|removal| removal.is_final)
         };
         let has_begun = |node: &&Node| node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.is_at_work());
-        if let Some(node) = machines().filter(|node| !node.has_joined()).find(has_place) {
+        // A released place would let a removal shrink etcd further, so withdrawing work comes first.
+        if let Some(node) = machines().filter(can_withdraw).min_by_key(has_begun) {
+            format!("withdraw the work on {0}, and request it again later: `muster node uncordon {0}`", node.label())
+        } else if let Some(node) = machines().filter(|node| !node.has_joined()).find(has_place) {
             let (node, cluster) = (node.label(), &self.cluster.spec.name);
             format!("to continue before {node} has returned: `muster node release {node} --cluster {cluster}`")
-        } else if let Some(node) = machines().filter(can_withdraw).min_by_key(has_begun) {
-            format!("withdraw the work on {0}, and request it again later: `muster node uncordon {0}`", node.label())
         } else {
             format!("cancel the rollout, and start it again later: {cancel}")
         }
@@ -459,7 +460,7 @@ impl WaitFormatter<'_> {
                 self.cluster.spec.name
             ),
             Wait::Failed(at) if configures && self.cluster.pki.rotation.is_none() => format!(
-                "correct the cluster file and apply it; or fix the node, then: `muster node retry {}`",
+                "correct the cluster file, then: `muster cluster apply -f FILE`; or fix the node, then: `muster node retry {}`",
                 self.maintenance_plan.nodes[at].label()
             ),
             Wait::Failed(at) => {

@@ -200,6 +200,7 @@ fn node_view(state: &State, cluster: &Cluster, node: &Node, needs: JobKinds, now
         step_canary: None,
         left_out: None,
         task: tasks::due(state, cluster, node, now_ms),
+        leaves_rollout: state.rollout_awaits_removal(cluster, node),
         recovery: recovery(state, cluster, node, now_ms),
         leaving: removal::plan(state, node, now_ms).map(|due| due.unwrap_or(Leaving::Waiting)),
     }

@@ -333,8 +333,7 @@ impl<'a> Scheduler<'a> {
     fn start_job(&mut self, at: usize, kind: JobKind, overrides: &[Override]) {
         let machine = &self.view.nodes[at];
         let cycle = machine.cycle.filter(|cycle| cycle.job == Some(kind));
-        // The rollout continues once a leaving machine is gone.
-        if machine.activity != Activity::Idle || self.moved[at] || (machine.leaving.is_some() && cycle.is_none()) {
+        if machine.activity != Activity::Idle || self.moved[at] || (machine.leaves_rollout && cycle.is_none()) {
             return;
         } else if machine.agent != Agent::Ready {
             return self.wait(Wait::Unable(at));

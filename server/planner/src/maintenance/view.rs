@@ -168,6 +168,8 @@ pub struct NodeView {
     pub recovery: Option<Recovery>,
     /// The state of the machine's removal, if a user has requested one.
     pub leaving: Option<Leaving>,
+    /// Whether the rollout gives the machine no job, and continues once it is removed.
+    pub leaves_rollout: bool,
 }
 
 /// Whether a machine can be given a job.

@@ -22,6 +22,24 @@ fn patch_and_retried_reboot() -> Vec<Op> {
     [&patch[..], &delay, &pause, &reboot].concat()
 }
 
+/// A rollout holds back the join of a reinstalled control plane, without which another's removal cannot begin.
+fn reinstall_and_removal(rollout: Op) -> Vec<Op> {
+    let reinstall =
+        [Op::Snapshot, Op::Inject(0, Fault::NoNetworkBoot), Op::Power(0, PowerAction::Reinstall, Urgency::Normal)];
+    [&reinstall[..], &[Op::Settle, Op::Remove(1, Urgency::Normal), rollout]].concat()
+}
+
+#[test]
+fn rollout_updates_a_leaving_control_plane_whose_removal_waits_for_it() {
+    let reinstall = Op::PowerAll(0, PowerAction::Reinstall, Urgency::Normal);
+    let upgrade = [Op::Inject(WORKER, Fault::FailingJob), Op::Upgrade(Urgency::Normal), Op::Tick(2)];
+    let before = [Op::Snapshot, reinstall, Op::Tick(1), Op::Drain(0, Urgency::Normal), reinstall];
+    run(&[&before[..], &upgrade, &[Op::Remove(1, Urgency::Normal), Op::ChangeLeader, Op::Tick(7)]].concat());
+    for rollout in [Op::Upgrade(Urgency::Normal), Op::Apply(Edit::AddKey), Op::RotateCaUnattended] {
+        run(&reinstall_and_removal(rollout));
+    }
+}
+
 #[test]
 fn rotation_does_not_wait_for_the_domain_of_a_control_plane_whose_join_it_holds() {
     run(&reinstall_and_rotation());

@@ -319,6 +319,13 @@ fn current_file_needs_the_snapshots_key_after_both_the_cluster_and_the_fleet_wer
 }
 
 #[test]
+fn rollout_whose_key_a_restore_has_lost_names_the_command_that_applies_the_file() {
+    let keys = [Op::Apply(Edit::Kubelet), Op::Apply(Edit::AddKey), Op::Settle, Op::Snapshot, Op::Settle];
+    let paused = [Op::Pause, Op::Settle, Op::Apply(Edit::AddReadKey), Op::Settle, Op::Backup, Op::Settle];
+    run(&[&keys[..], &paused, &[Op::RestoreCluster(2), Op::Tick(17), Op::RestoreFleet, Op::Settle]].concat());
+}
+
+#[test]
 fn other_content_with_the_number_of_a_lost_generation_is_rolled_out() {
     let lost = [Op::Backup, Op::Apply(Edit::AddReadKey), Op::Settle, Op::RestoreFleet, Op::Settle];
     let model = run(&[&lost[..], &[Op::Apply(Edit::AddReadKey), Op::Resume, Op::Settle]].concat());

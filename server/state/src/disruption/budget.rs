@@ -4,6 +4,7 @@
 use super::{Blocker, Disruption, Override, Rule, avoids_mutual_waits};
 use crate::{
     NodeName, State,
+    conflict::NewWork,
     maintenance::record::Cycle,
     message::msg,
     power::record::Place,
@@ -248,7 +249,7 @@ impl State {
 
     /// Checks whether `node` keeps its maintenance domain in use.
     pub fn holds_domain(&self, cluster: &Cluster, node: &Node) -> bool {
-        let awaits_rollout = || node.is_control_plane() && !node.has_joined() && self.yields_domain(cluster);
+        let awaits_rollout = || node.is_control_plane() && !node.has_joined() && self.yields_to_rollout(cluster);
         cluster.availability(node).holds_slot() && !awaits_rollout()
     }
 
@@ -256,7 +257,7 @@ impl State {
     pub fn vacant_domains<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = (&'a NodeName, Domain<'a>)> {
         let awaits_rollout = |place: &Place| {
             cluster.spec.pool(&place.pool).is_some_and(|pool| pool.role == Role::ControlPlane)
-                && self.yields_domain(cluster)
+                && self.yields_to_rollout(cluster)
         };
         let awaited = self.vacant_places(cluster).filter(move |(_, place)| !awaits_rollout(place));
         awaited.map(|(name, place)| (name, place.domain()))
@@ -267,8 +268,21 @@ impl State {
         cluster.maintenance.running().is_some() && self.why_control_planes_wait(cluster).is_some()
     }
 
-    /// Checks whether an absent control plane leaves its domain to the rollout that holds its join back.
-    fn yields_domain(&self, cluster: &Cluster) -> bool {
+    /// Checks whether the running rollout must let the removal of `node` end, instead of updating it.
+    pub fn rollout_awaits_removal(&self, cluster: &Cluster, node: &Node) -> bool {
+        // Such a removal cannot begin, because it waits for a control plane whose join waits for the rollout.
+        let awaits_rollout = || {
+            node.is_control_plane()
+                && node.maintenance.request.is_some()
+                && !node.maintenance.cycle.as_ref().is_some_and(Cycle::is_active)
+                && self.absent_control_plane(cluster, node).is_some()
+                && self.yields_to_rollout(cluster)
+        };
+        !NewWork::NodeUpdate.may_start(cluster, Some(node)) && !awaits_rollout()
+    }
+
+    /// Checks whether the rollout need not wait for an absent control plane, because it holds that join back.
+    fn yields_to_rollout(&self, cluster: &Cluster) -> bool {
         avoids_mutual_waits() && self.rollout_holds_joins(cluster)
     }
 

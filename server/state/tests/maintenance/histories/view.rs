@@ -146,6 +146,7 @@ impl Cluster {
         NodeView {
             domain: 0,
             holds_domain: false,
+            leaves_rollout: it.leaving.is_some(),
             agent: if it.able { Agent::Ready } else { Agent::Unable },
             availability: select(availability).next().unwrap_or_default(),
             readiness: Readiness::Ready,

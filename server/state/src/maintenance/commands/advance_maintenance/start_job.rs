@@ -5,7 +5,6 @@ use muster_model::job::{JobArgument, UndrainedReboot};
 use super::require;
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
-    conflict::NewWork,
     disruption::Override,
     maintenance::{
         Progress,
@@ -93,7 +92,7 @@ fn check(
     if cycle.is_some() {
         return started(is_drained && kind != JobKind::Reboot);
     }
-    let rollout = cluster.maintenance.running().filter(|_| NewWork::NodeUpdate.may_start(cluster, Some(node)))?;
+    let rollout = cluster.maintenance.running().filter(|_| !state.rollout_awaits_removal(cluster, node))?;
     if kind == JobKind::RepairControlPlane {
         return cluster.is_repair_due(rollout, node).then_some(REPAIR_OVERRIDES);
     }
