@@ -798,6 +798,17 @@ fn fence_fails_if_its_node_has_failed_and_recovered_while_the_api_was_down() {
 }
 
 #[test]
+fn fence_of_a_connected_worker_waits_while_the_api_cannot_show_its_recovery() {
+    let outage = [Op::Inject(0, Fault::PoweredOff), Op::Inject(1, Fault::PoweredOff), Op::Tick(1), Op::Pause];
+    let fence = [Op::Inject(WORKER, Fault::NotReady), Op::Power(WORKER, PowerAction::Fence, Urgency::Normal)];
+    let mut model = Model::after(&[&outage[..], &fence, &[Op::Tick(2)]].concat());
+    model.machines[WORKER].faults.clear();
+    model.run_ops(&[Op::Resume, Op::Tick(6)]);
+    assert!(!model.machines[WORKER].is_off(), "{}", model.describe());
+    model.recover().assert_no_violation();
+}
+
+#[test]
 fn power_cut_asks_etcd_although_the_leader_has_not_noticed_a_failed_member() {
     let cycle = Op::Power(0, PowerAction::Cycle, Urgency::Normal);
     let model = run(&[cycle, Op::DelayObservations, Op::Inject(1, Fault::PoweredOff), Op::Tick(3)]);

@@ -66,6 +66,7 @@ messages! {
     quorum_needs_machine(left, voters) = "etcd would lose its quorum, with {left} of {voters} voters left: to cut the \
         power regardless, add --allow-quorum-loss";
     node_has_recovered(sign) = "it has recovered since the request ({sign}), so it keeps its power and its Pods";
+    recovery_unknown() = "its agent is connected, and without the API Muster cannot tell whether it has recovered";
     power_cut_expired(why) = "the request expired after 5 minutes, and the power was not cut: {why}. To cut it \
         during a pause or beyond the budget, repeat the command with --now; beside a control plane that is down, with \
         --allow-quorum-loss";

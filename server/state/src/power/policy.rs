@@ -155,7 +155,16 @@ impl State {
     pub(crate) fn cut_blocker(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
         let Task { cluster, name, work, .. } = task;
         let of_etcd = || self.why_quorum_needs(cluster, &[name].into()).filter(|_| !work.allows_quorum_loss);
-        self.policy_blocker(task, now_ms).or_else(of_etcd)
+        self.policy_blocker(task, now_ms).or_else(of_etcd).or_else(|| self.why_recovery_is_unknown(task))
+    }
+
+    /// Returns why the fence of a worker that still runs must wait for the API, which alone shows a recovery.
+    fn why_recovery_is_unknown(&self, Task { cluster, operation, name, work }: Task<'_>) -> Option<Message> {
+        let node = self.node_named(&cluster.id, name).filter(|node| node.has_joined() && !node.is_control_plane())?;
+        // A machine that is locked must not be able to stay on by staying connected.
+        let is_running = node.attached.is_some() && node.locked.is_none();
+        let may_wait = operation.kind == Kind::Fence && !work.is_urgent && !work.is_sent;
+        (may_wait && is_running && !cluster.is_connected()).then(msg::recovery_unknown)
     }
 
     pub(crate) fn removal_evidence(&self, task: Task<'_>) -> Evidence {
