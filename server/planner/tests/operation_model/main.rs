@@ -709,6 +709,17 @@ fn removal_of_a_rebooting_worker_does_not_wait_for_the_keys_that_a_rotation_with
 }
 
 #[test]
+fn removal_needs_room_in_the_budget_if_an_earlier_drain_has_not_cordoned_the_node() {
+    let outage = [Op::Snapshot, Op::Drain(WORKER, Urgency::Normal), Op::Tick(0), Op::Tick(0)];
+    let outage = [&outage[..], &[Op::RotateCa(Mode::Compromised), Op::ChangeLeader, Op::Tick(5)]].concat();
+    let removal = [Op::ChangeLeader, Op::Tick(9), Op::Remove(WORKER + 2, Urgency::Normal)];
+    for earlier in [Op::Reboot(WORKER + 2, Urgency::Normal), Op::Drain(WORKER + 2, Urgency::Normal)] {
+        let blocked = [Op::Inject(WORKER + 2, Fault::BlockedDrain), earlier];
+        run(&[&outage[..], &blocked, &removal, &[Op::Deliver(Delivery::Twice), Op::Tick(6)]].concat());
+    }
+}
+
+#[test]
 fn nodes_are_reinstalled_and_power_cycled_one_at_a_time_although_boots_are_slow() {
     for action in [PowerAction::Reinstall, PowerAction::Cycle] {
         for first in [0, WORKER] {

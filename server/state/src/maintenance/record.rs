@@ -590,6 +590,11 @@ impl Cycle {
         }
     }
 
+    /// Checks whether the drain has begun, but no sync has reported on the Node yet.
+    pub(crate) fn may_lack_cordon(&self) -> bool {
+        self.step == Step::Draining && self.waits_for.is_empty() && self.drained_ms == 0
+    }
+
     /// Checks whether the cycle will finish without user action.
     pub fn is_active(&self) -> bool {
         self.step != Step::Held

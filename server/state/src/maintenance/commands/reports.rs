@@ -217,7 +217,11 @@ impl State {
         left.daemons.iter().for_each(|daemons| cycle.note_daemons(daemons));
         let elapsed_ms = cycle.elapsed_ms(now_ms);
         let exceeded = options.timeout.filter(|timeout| timeout.0 > 0 && elapsed_ms >= timeout.as_millis());
-        if let Some(timeout) = exceeded.filter(|_| left.pods > 0) {
+        let is_removal_queued = own.request.as_ref().is_some_and(|request| request.purpose == Purpose::Remove);
+        if is_removal_queued && left.pods > 0 {
+            // The Node is now known to be cordoned, and the removal has a drain of its own.
+            cycle.enter(Step::Held, now_ms);
+        } else if let Some(timeout) = exceeded.filter(|_| left.pods > 0) {
             let why = msg::drain_timed_out(&timeout.to_string(), &left.waits_for);
             own.failure = Some(why.clone());
             self.node_event(true, Reason::MaintenanceFailed, why, id);

@@ -25,9 +25,10 @@ impl Node {
 
     /// Queues the drain with which the node's removal begins.
     pub(crate) fn queue_removal_drain(&mut self, now_ms: u64) {
-        let after_reboot = self.step_after_reboot();
+        let (after_reboot, is_worker) = (self.step_after_reboot(), !self.is_control_plane());
         let own = &mut self.maintenance;
         let Some(removal) = &own.removal else { return };
+        let needs_budget = is_worker && !removal.now;
         own.request = Some(MaintenanceRequest {
             purpose: Purpose::Remove,
             drain: removal.drain.clone(),
@@ -43,6 +44,13 @@ impl Node {
             }
             // A reboot or an update that is under way finishes first.
             Some(cycle) if cycle.is_at_work() && !has_failed && cycle.purpose != Purpose::Remove => {}
+            // A held node counts as cordoned, so its removal would need no room in the budget.
+            Some(cycle) if needs_budget && !has_failed && cycle.may_lack_cordon() => {
+                cycle.purpose = Purpose::Drain;
+                if cycle.hold.is_none() {
+                    cycle.leave(now_ms);
+                }
+            }
             Some(cycle) => {
                 // A node that Muster has only drained needs no cordon if the removal is cancelled.
                 let is_released = cycle.hold.is_none() && !cycle.is_at_work();
