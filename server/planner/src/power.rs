@@ -30,13 +30,13 @@ pub fn plan(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<AdvancePower> 
     let (mut visited, mut started) = (BTreeSet::new(), BTreeSet::new());
     for task in state.power_tasks(cluster) {
         let is_queued = matches!(task.step(), Some(PowerStep::AwaitSlot | PowerStep::AwaitTurn));
-        let queue = reinstalled_pool(task);
-        if is_queued && (!visited.insert((task.operation.number, queue)) || started.contains(&queue)) {
+        let queues = reinstalled_pools(state, task);
+        if is_queued && (!visited.insert((task.operation.number, queues.clone())) || !started.is_disjoint(&queues)) {
             continue;
         }
         if let Evidence::Allows(action) = progress(state, task, now_ms) {
-            if is_queued && queue.is_some() {
-                started.insert(queue);
+            if is_queued {
+                started.extend(queues);
             }
             planned.push(command(task.name, Some(task.position()), action));
         }
@@ -56,9 +56,12 @@ pub fn status(state: &State, task: Task<'_>, now_ms: u64) -> Option<Message> {
     Some(if task.work.error.is_empty() { doing } else { msg::detail(&doing, &task.work.error) })
 }
 
-/// Returns the pool of the node that the task reinstalls. The reinstalls of each pool have their own queue.
-fn reinstalled_pool(task: Task<'_>) -> Option<&str> {
-    task.work.provision.as_ref().filter(|provision| provision.former.is_some()).map(|provision| provision.pool.as_str())
+/// Returns the pools that the reinstalled node leaves and joins. The reinstalls of each pool have their own queue.
+fn reinstalled_pools<'a>(state: &'a State, task: Task<'a>) -> BTreeSet<&'a str> {
+    let Some(provision) = &task.work.provision else { return BTreeSet::new() };
+    let Some(former) = &provision.former else { return BTreeSet::new() };
+    let current = state.nodes.get(former).and_then(Node::placement).map(|placement| placement.pool.as_str());
+    current.into_iter().chain([provision.pool.as_str()]).collect()
 }
 
 fn fail(why: Message) -> Evidence {

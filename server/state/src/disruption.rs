@@ -267,7 +267,11 @@ impl State {
         let is_usage_unknown = needs_node_list && !cluster.maintenance.has_fresh_sync(now_ms);
         rules(disruption, &overrides).find_map(|rule| {
             let unknown = || (rule == Rule::Budget && is_usage_unknown).then(msg::unavailable_nodes_unknown);
-            self.violation(rule, cluster, Some(node), now_ms).or_else(|| unknown().map(Blocker::Waiting))
+            // A drain begins only after the node's last maintenance has ended, but a power cut does not wait for that.
+            let is_power_cut = rule == Rule::Budget && disruption == Disruption::PowerOff;
+            self.violation(rule, cluster, Some(node), now_ms)
+                .or_else(|| is_power_cut.then(|| self.budget_violation_of_returned(cluster, node))?)
+                .or_else(|| unknown().map(Blocker::Waiting))
         })
     }
 

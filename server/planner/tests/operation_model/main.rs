@@ -764,6 +764,12 @@ fn node_that_is_being_removed_is_not_reinstalled() {
 }
 
 #[test]
+fn node_that_moves_to_another_pool_is_the_canary_of_both() {
+    let reinstall = Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Normal);
+    run(&[Op::Pause, Op::Move(WORKER), Op::RelaxLimits, reinstall, Op::Resume, Op::Settle]);
+}
+
+#[test]
 fn urgent_reinstall_still_has_a_canary() {
     run(&[Op::SlowBoots, Op::RelaxLimits, Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Now), Op::Settle]);
     let reinstall = |at| Op::Power(at, PowerAction::Reinstall, Urgency::Now);
@@ -809,14 +815,38 @@ fn fence_fails_if_its_node_has_failed_and_recovered_while_the_api_was_down() {
 }
 
 #[test]
-fn fence_of_a_connected_worker_waits_while_the_api_cannot_show_its_recovery() {
+fn power_cut_of_a_failed_worker_waits_while_the_api_cannot_show_its_recovery() {
+    let failure = [Op::Inject(WORKER, Fault::NotReady), Op::Tick(1)];
     let outage = [Op::Inject(0, Fault::PoweredOff), Op::Inject(1, Fault::PoweredOff), Op::Tick(1), Op::Pause];
-    let fence = [Op::Inject(WORKER, Fault::NotReady), Op::Power(WORKER, PowerAction::Fence, Urgency::Normal)];
-    let mut model = Model::after(&[&outage[..], &fence, &[Op::Tick(2)]].concat());
-    model.machines[WORKER].faults.clear();
-    model.run_ops(&[Op::Resume, Op::Tick(6)]);
-    assert!(!model.machines[WORKER].is_off(), "{}", model.describe());
-    model.recover().assert_no_violation();
+    for (before, action) in [
+        ([&outage[..], &failure[..1]].concat(), PowerAction::Fence),
+        ([&failure[..], &outage].concat(), PowerAction::Off),
+    ] {
+        let mut model =
+            Model::after(&[&before[..], &[Op::Power(WORKER, action, Urgency::Normal), Op::Tick(2)]].concat());
+        model.machines[WORKER].faults.clear();
+        model.run_ops(&[Op::Resume, Op::Tick(6)]);
+        assert!(!model.machines[WORKER].is_off(), "{}", model.describe());
+        model.recover().assert_no_violation();
+    }
+}
+
+#[test]
+fn power_cut_of_a_worker_that_serves_again_needs_room_in_the_budget() {
+    let cycle_all = Op::PowerAll(WORKER, PowerAction::Cycle, Urgency::Normal);
+    let first = [Op::DelayObservations, cycle_all, Op::ChangeLeader, Op::Tick(4), Op::ExpireKubelet(WORKER + 2)];
+    let during_health_gates = [Op::Tick(0), Op::Tick(1), Op::SlowBoots, cycle_all, Op::Tick(0), Op::Tick(0)];
+    let removal = [Op::Snapshot, Op::Remove(WORKER, Urgency::Normal), Op::Tick(0), Op::Tick(6)];
+    run(&[&removal[..], &first, &during_health_gates].concat());
+}
+
+#[test]
+fn member_of_a_control_plane_that_has_booted_from_the_network_counts_as_down_while_etcd_does_not_answer() {
+    let growth = [Op::Snapshot, Op::Join(SPARE_CONTROL_PLANE), Op::Tick(3)];
+    let loss =
+        [Op::NetworkBoot(0), Op::Wipe(0), Op::Tick(3), Op::Patch(WORKER, Urgency::Normal), Op::Heal, Op::Tick(9)];
+    let outage = [Op::RotateCa(Mode::Compromised), Op::Tick(2), Op::Renew(Urgency::Normal), Op::Tick(5)];
+    run(&[&growth[..], &loss, &outage].concat());
 }
 
 #[test]
@@ -843,6 +873,13 @@ fn repair_of_a_node_does_not_wait_for_the_drain_that_needs_it() {
         model.assert_no_violation();
         assert_eq!(model.machines[WORKER].boots, 1, "{}", model.describe());
     }
+}
+
+#[test]
+fn kubelet_restart_does_not_wait_for_a_removal_that_waits_for_it() {
+    let drain = [Op::Inject(WORKER, Fault::NeedsNextNode), Op::Reboot(WORKER, Urgency::Normal), Op::Tick(2)];
+    let repair = [Op::Inject(WORKER + 1, Fault::HungKubelet), Op::RestartKubelet(WORKER + 1, Urgency::Normal)];
+    run(&[&drain[..], &repair, &[Op::Remove(WORKER + 1, Urgency::Normal), Op::Settle]].concat());
 }
 
 #[test]

@@ -317,6 +317,21 @@ impl State {
         cluster.places().find(is_awaited).map(|(name, _)| name)
     }
 
+    /// Checks [`Rule::Budget`] for the power cut of a worker that counts as in maintenance, but may serve Pods again.
+    pub(super) fn budget_violation_of_returned(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
+        let is_ready = node.api.as_ref().and_then(|seen| seen.node.as_ref()).is_some_and(|object| object.ready);
+        let may_serve = is_ready
+            && !node.is_switched_off()
+            && node.maintenance.cycle.as_ref().is_none_or(Cycle::is_ending)
+            && !node.is_control_plane();
+        if !may_serve || cluster.availability(node) != Availability::InMaintenance {
+            return None;
+        }
+        let (usage, pool) = (*self.pool_usage(cluster).get(cluster.pool_index(node))?, &node.placement()?.pool);
+        let is_used_up = usage.violates(Rule::Budget, Availability::Busy);
+        is_used_up.then(|| Blocker::Waiting(msg::budget_used_up(pool, &usage.budget)))
+    }
+
     /// Checks [`Rule::Concurrency`] or [`Rule::Budget`].
     pub(super) fn budget_violation(&self, rule: Rule, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let why = if !node.is_control_plane() {

@@ -64,10 +64,11 @@ impl State {
     fn unhealthy_etcd_member(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = self.member_of(node).map(|own| &own.member.id);
         let view = cluster.etcd.as_ref()?;
+        let hosts = || self.control_planes(&cluster.id).filter(|host| host.has_joined() || !host.has_stopped());
         let is_down = |it: &&WatchedMember| match view.is_current() {
             true => !it.counts_towards_quorum(),
             // While etcd does not answer, only an agent can show that a member runs.
-            false => self.control_planes(&cluster.id).all(|host| self.member_of(host) != Some(*it)),
+            false => hosts().all(|host| self.member_of(host) != Some(*it)),
         };
         let member = &view.members.iter().filter(|it| Some(&it.member.id) != own).find(is_down)?.member;
         let name = claim::word(if member.name.is_empty() { &member.id } else { &member.name });

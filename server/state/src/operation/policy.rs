@@ -5,7 +5,7 @@ use crate::{
     State,
     conflict::NewWork,
     disruption::{Disruption, Override},
-    maintenance::record::{Cycle, Step},
+    maintenance::record::{Cycle, Purpose, Step},
     message::{Message, msg},
     nodes::control_planes::why_unable,
     record::{Cluster, JobKind, Node, Operation, OperationStep, StepProgress, Target},
@@ -33,6 +33,13 @@ fn is_busy(node: &Node, kind: JobKind) -> bool {
     (is_in_cycle || node.maintenance_job().is_some()) && !may_repair
 }
 
+/// Checks whether `step` repairs a node whose removal has yet to begin. That removal may wait for the drain of
+/// another node, which in turn waits for this node's Pods.
+fn precedes_removal(node: &Node, step: OperationStep) -> bool {
+    let is_queued = node.maintenance.request.as_ref().is_some_and(|request| request.purpose == Purpose::Remove);
+    is_queued && step == OperationStep::Job(JobKind::RestartKubelet) && !node.counts_as_ready()
+}
+
 impl OperationStep {
     /// Returns the step's row of the conflict table.
     pub(crate) const fn work(self) -> NewWork {
@@ -53,7 +60,7 @@ impl State {
             // A user may be working on a drained machine.
             OperationStep::Cycle(_) => operation.is_automatic && node.maintenance.cycle.is_some(),
         };
-        (step.work().why_held(cluster, Some(node)))
+        (step.work().why_held(cluster, Some(node).filter(|node| !precedes_removal(node, step))))
             .or_else(|| why_unable(node, step.job()))
             .or_else(|| (!node.has_joined()).then(msg::not_joined_yet))
             .or_else(|| is_occupied.then(msg::target_in_maintenance))

@@ -158,12 +158,12 @@ impl State {
         self.policy_blocker(task, now_ms).or_else(of_etcd).or_else(|| self.why_recovery_is_unknown(task))
     }
 
-    /// Returns why the fence of a worker that still runs must wait for the API, which alone shows a recovery.
-    fn why_recovery_is_unknown(&self, Task { cluster, operation, name, work }: Task<'_>) -> Option<Message> {
+    /// Returns why the power cut of a failed worker that still runs must wait for the API, which alone shows a recovery.
+    fn why_recovery_is_unknown(&self, Task { cluster, name, work, .. }: Task<'_>) -> Option<Message> {
         let node = self.node_named(&cluster.id, name).filter(|node| node.has_joined() && !node.is_control_plane())?;
         // A machine that is locked must not be able to stay on by staying connected.
         let is_running = node.attached.is_some() && node.locked.is_none();
-        let may_wait = operation.kind == Kind::Fence && !work.is_urgent && !work.is_sent;
+        let may_wait = work.outage.is_some() && !work.is_urgent && !work.is_sent;
         (may_wait && is_running && !cluster.is_connected()).then(msg::recovery_unknown)
     }
 
