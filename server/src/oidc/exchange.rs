@@ -335,14 +335,15 @@ impl<'a> Client<'a> {
     /// Adds the claims that the rules need, and that the issuer returns only from its UserInfo endpoint.
     async fn complete_claims(&self, claims: &mut Value, tokens: &Tokens) -> anyhow::Result<()> {
         let needed = self.issuer.spec.rules.iter().flat_map(|rule| rule.claims.keys());
-        let missing: Vec<&str> = needed.map(String::as_str).filter(|name| claims[*name].is_null()).collect();
+        let missing: Vec<&str> =
+            needed.map(String::as_str).filter(|name| rules::find_claim(claims, name).is_null()).collect();
         let request = self.provider.metadata.userinfo_endpoint.as_ref().zip(tokens.access.as_ref());
         let Some((url, access_token)) = request.filter(|_| !missing.is_empty()) else { return Ok(()) };
         let info = self.provider.user_info(url, access_token).await?;
         anyhow::ensure!(info["sub"] == claims["sub"], "its UserInfo response is not JSON for the same subject");
         for name in missing.into_iter().chain(LABEL_CLAIMS) {
             if claims[name].is_null() {
-                claims[name] = info[name].clone();
+                claims[name] = rules::find_claim(&info, name).clone();
             }
         }
         Ok(())
@@ -360,7 +361,8 @@ impl<'a> Client<'a> {
         let SignedToken { mut claims, subject, digest } = token;
         self.complete_claims(&mut claims, tokens).await?;
         let access = server.store.read(|state| rules::access(spec, &claims, |id| state.clusters.contains_key(id)));
-        let rules::Access { role, scope, rule } = access.ok_or(Rejection::NoMatchingRule)?;
+        let rules::Access { role, scope, rule } =
+            access.ok_or_else(|| Rejection::NoMatchingRule(rules::describe_claims(spec, &claims)))?;
         let identity = OidcIdentity { issuer: self.name.clone(), subject };
         let rule = spec.client_id.is_none().then_some(rule);
         let record = SignInRecord { identity, rule, token: digest, token_expires_ms };
@@ -385,7 +387,7 @@ impl<'a> Client<'a> {
     /// Audits a refusal, and revokes the users of a person who no longer matches any rule.
     async fn audit_refusal(&self, identity: OidcIdentity, rejection: &Rejection) {
         let Server { store, budgets, .. } = self.server;
-        let revokes = *rejection == Rejection::NoMatchingRule
+        let revokes = matches!(rejection, Rejection::NoMatchingRule(_))
             && self.issuer.spec.client_id.is_some()
             && store.read(|state| state.sign_ins_of(&identity).any(|(_, user)| user.revoked_ms.is_none()));
         let reason = <&str>::from(rejection).to_owned();

@@ -102,6 +102,38 @@ fn rules_never_combine_the_role_of_one_with_the_clusters_of_a_weaker_one() {
     assert!(rules::validate(&spec, &rule(json!({}), UserRole::Viewer, scope(&[]))).is_err());
 }
 
+fn spec_for_people(claims: &[Value]) -> IssuerSpec {
+    let rules = claims.iter().map(|claims| rule(claims.clone(), UserRole::Viewer, UserScope::Fleet)).collect();
+    IssuerSpec { client_id: Some("us".into()), rules, ..IssuerSpec::default() }
+}
+
+#[test]
+fn rule_matches_a_nested_claim_unless_the_token_has_a_claim_of_that_name() {
+    let matches = |name: &str, claims: Value| {
+        rules::access(&spec_for_people(&[json!({ name: "ops" })]), &claims, |_| true).is_some()
+    };
+    assert!(matches("realm_access.roles", json!({ "realm_access": { "roles": ["dev", "ops"] } })));
+    assert!(matches("resource_access.a.b.roles", json!({ "resource_access": { "a.b": { "roles": ["ops"] } } })));
+    assert!(matches("https://example.org/groups", json!({ "https://example.org/groups": ["ops"] })));
+    assert!(!matches("a.b", json!({ "a.b": "dev", "a": { "b": "ops" } })));
+    assert!(!matches("realm_access.roles", json!({ "realm_access": "ops", "roles": "ops" })));
+    let spec = spec_for_people(&[json!({ "profile.email": "a@b" })]);
+    assert!(rules::validate(&spec, &spec.rules[0]).unwrap_err().contains("profile.email can change"));
+}
+
+#[test]
+fn refusal_lists_the_values_that_the_token_has_for_the_rules_claims_and_no_others() {
+    let spec = spec_for_people(&[json!({ "groups": "wanted" }), json!({ "roles": "wanted" })]);
+    let describe = |claims: Value| rules::describe_claims(&spec, &claims);
+    assert_eq!(
+        describe(json!({ "groups": ["/platform", "a\nb"], "nonce": "private" })),
+        r#"your token has groups "/platform", "a\nb"; your token has no roles"#
+    );
+    assert!(describe(json!({ "_claim_names": { "groups": "src1" } })).starts_with("the issuer has omitted groups"));
+    let long = describe(json!({ "groups": vec!["g".repeat(5000); 200] }));
+    assert!(long.len() < 1000 && long.contains("and 192 more"), "{long}");
+}
+
 #[test]
 fn pipeline_needs_an_immutable_repository_id_a_protected_ref_and_on_github_an_event() {
     let token = json!({ "sub": "repo:a/b", "repository": "a/b", "repository_id": 7, "ref_protected": true, "event_name": "push" });

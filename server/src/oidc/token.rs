@@ -36,10 +36,8 @@ pub(crate) enum Rejection {
     WrongNonce,
     #[error("the token was already used; request a new one from its issuer")]
     TokenReused,
-    #[error(
-        "no rule grants you access; ask an administrator to compare your groups or claims with `muster issuer list`"
-    )]
-    NoMatchingRule,
+    #[error("no rule grants you access ({0}); ask an administrator to compare that with `muster issuer list`")]
+    NoMatchingRule(String),
 }
 
 /// A token whose signature is valid. Its claims are not checked yet.
