@@ -9,6 +9,7 @@ mod graph;
 mod modules;
 mod rust;
 mod state;
+mod suggestions;
 
 use std::collections::BTreeSet;
 

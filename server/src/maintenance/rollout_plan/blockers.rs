@@ -89,7 +89,7 @@ fn missing_images(inputs: &Inputs<'_>) -> Option<String> {
         bundles.flat_map(|(old, new)| used().filter(|it| old.images.contains(it) && !new.images.contains(it)));
     let names = format_names(missing.cloned().collect::<BTreeSet<_>>().into_iter())?;
     Some(format!(
-        "the bundle of {version} lacks images of add-ons: {names}; create it with `muster bundle create -f FILE`"
+        "the bundle of {version} lacks images of add-ons: {names}; create it with `muster bundle create {version} -f FILE`"
     ))
 }
 
