@@ -21,7 +21,10 @@ use super::certs_secret::NAME as CERTIFICATES;
 use super::cluster_configuration::CONFIG_MAP;
 use super::discovery::{CLUSTER_INFO, CLUSTER_INFO_BINDING, CLUSTER_INFO_NAMESPACE};
 use super::group::{BootstrapGroup, GroupError, Role};
-use super::rbac::{CsrApproval, KUBEADM_APPROVAL_BINDINGS, RBAC, Scope, group_subject, named_rule, rights, rule};
+use super::rbac::{
+    CsrApproval, KUBEADM_APPROVAL_BINDINGS, KUBELET_CLIENT_BINDING, RBAC, Scope, group_subject, named_rule, rights,
+    rule,
+};
 use super::token_secret::NAMESPACE;
 use super::user_rbac;
 use super::version::KubernetesVersion;
@@ -120,7 +123,7 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
     let policy_kinds = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];
     let join_objects = rights(cluster, true, CsrApproval::Auto)?;
     let join_names = join_objects.iter().filter_map(|object| object["metadata"]["name"].as_str());
-    let installed: Vec<&str> = [NAME].into_iter().chain(join_names).collect();
+    let installed: Vec<&str> = [NAME, KUBELET_CLIENT_BINDING].into_iter().chain(join_names).collect();
     let extra_rules = vec![
         named_rule(RBAC, &["clusterrolebindings"], &KUBEADM_APPROVAL_BINDINGS, &["get", "delete"]),
         // Reading the objects that it installs lets the link detect that they were changed.

@@ -67,6 +67,20 @@ pub const KUBEADM_APPROVAL_BINDINGS: [&str; 2] = [APPROVES_TOKENS, RENEWALS];
 const RENEWALS: &str = APPROVES_RENEWALS;
 const RENEWALS_ROLE: &str = "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient";
 
+/// The name of the binding that [`kubelet_client_binding`] returns.
+pub(crate) const KUBELET_CLIENT_BINDING: &str = "kubeadm:apiserver-kubelet-client";
+
+/// Returns kubeadm's binding that lets API servers use the kubelets' API, as for `kubectl logs`.
+///
+/// Since 1.33.12, 1.34.8, 1.35.5 and 1.36.1, kubeadm issues `apiserver-kubelet-client.crt` without the group
+/// `kubeadm:cluster-admins`. Only `init` and `upgrade apply` create this binding in its place, so an older cluster
+/// or snapshot lacks it (kubernetes/kubernetes#138957).
+#[must_use]
+pub fn kubelet_client_binding() -> Value {
+    let user = json!({ "apiGroup": RBAC, "kind": "User", "name": "kube-apiserver-kubelet-client" });
+    Scope::Cluster.binding(KUBELET_CLIENT_BINDING, "system:kubelet-api-admin", user)
+}
+
 /// Returns kubeadm's binding that automatically approves renewals of kubelet client certificates.
 #[must_use]
 pub fn renewals_binding() -> Value {

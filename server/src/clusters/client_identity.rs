@@ -37,7 +37,7 @@ pub enum LinkCredential {
 /// Returns an error if this server has no data keys, or the cluster's stored credentials or CA are
 /// invalid.
 pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCredential>> {
-    if let Some(credentials) = &cluster.credentials {
+    if let Some(credentials) = cluster.active_credentials() {
         return Ok(Some(from_login(&open(server, cluster, credentials)?.login)?));
     }
     Ok(certified_by(server, cluster, (file::CA_CRT, file::CA_KEY), GROUP, LINK_LIFETIME_MS)?

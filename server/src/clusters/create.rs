@@ -77,9 +77,13 @@ pub async fn run(
     };
     let id = ClusterId(uuid::Uuid::new_v4().to_string());
     let keys = server.keys()?;
-    let credentials =
+    let mut credentials =
         kubeconfig.map(|kubeconfig| set_credentials::seal(&keys.sealer, &id, 1, &kubeconfig)).transpose()?;
     let stored = pki::store(&keys.sealer, &id, &pki)?;
+    if let Some(credentials) = &mut credentials {
+        // A copy of admin.conf expires, and makes Muster's requests look like a person's.
+        credentials.is_superseded = stored.keys.contains_key(muster_secrets::pki::file::CA_KEY);
+    }
     let key = CertificateKey::generate().map_err(|err| anyhow!(err))?;
     let certificate_key = Secret::CertificateKey(&id).seal(&keys.sealer, 1, key.expose().expose().as_bytes())?;
     let file_hash_key = generations::new_hash_key(&keys.sealer, &id)?;

@@ -55,5 +55,11 @@ pub(crate) fn seal(
 ) -> anyhow::Result<Credentials> {
     let secret = Secret::Credentials(cluster).seal(sealer, revision, kubeconfig.render().expose().as_bytes())?;
     let ClusterLogin { server, .. } = kubeconfig;
-    Ok(Credentials { secret, server: server.clone(), user: kubeconfig.user(), not_after_ms: kubeconfig.not_after_ms() })
+    Ok(Credentials {
+        secret,
+        server: server.clone(),
+        user: kubeconfig.user(),
+        not_after_ms: kubeconfig.not_after_ms(),
+        is_superseded: false,
+    })
 }

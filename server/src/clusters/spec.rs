@@ -221,7 +221,7 @@ fn shared_cas(cluster: &Cluster) -> impl Iterator<Item = String> + '_ {
 const CREDENTIALS_SOON_MS: u64 = 30 * 86_400_000;
 
 fn credentials_warning(cluster: &Cluster, now_ms: u64) -> Option<String> {
-    let end_ms = cluster.credentials.as_ref()?.not_after_ms?;
+    let end_ms = cluster.active_credentials()?.not_after_ms?;
     let fix = format!("replace it with `muster cluster credentials {} --kubeconfig FILE`", cluster.spec.name);
     let left_ms = end_ms.saturating_sub(now_ms);
     match left_ms {

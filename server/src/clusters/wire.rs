@@ -133,7 +133,7 @@ fn render_status(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
             nodes: majority.nodes,
             voters: count(majority.voters),
         }),
-        credentials: cluster.credentials.as_ref().map(credentials),
+        credentials: cluster.active_credentials().map(credentials),
         needs_muster_for_renewals: cluster.needs_muster_for_renewals(),
         renewals_restored: false,
         spec_with_local_changes: None,

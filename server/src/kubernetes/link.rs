@@ -141,7 +141,8 @@ impl Link<'_> {
         let client = api.client;
         *shared.client.lock() = Some(client.clone());
         self.nodes.take_if(|_| self.disconnected.elapsed() >= RELIST_AFTER || cluster.link.is_none());
-        let has_own_rbac = cluster.credentials.is_none() && read(shared, super::access::is_simulated) == Some(false);
+        let has_own_rbac =
+            cluster.active_credentials().is_none() && read(shared, super::access::is_simulated) == Some(false);
         let watch = self.nodes.get_or_insert_with(|| NodeWatch::new(following_client(shared), &shared.nodes));
         let approves = cluster.spec.csr_approval().is_handled_by_muster();
         let (nodes_listed, requests_listed) = (CancellationToken::new(), CancellationToken::new());
@@ -196,7 +197,7 @@ impl Link<'_> {
         destinations.sort_by_key(|destination| Some(destination) != self.destination.as_ref());
         let connected = access.connect(destinations).await?;
         self.destination = Some(connected.destination.clone());
-        if cluster.credentials.is_some() {
+        if cluster.active_credentials().is_some() {
             rbac_install::install(&connected.api.client, cluster).await?;
         } else if !cluster.rbac_installed || (self.needs_rights && needs_repair(&connected.api.client, cluster).await?)
         {

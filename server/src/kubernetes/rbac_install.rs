@@ -42,11 +42,12 @@ fn wanted(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
         .map_err(|err| LinkError::failing(err.to_string()))
 }
 
-/// Returns the objects that Muster installs with the CA key: those of its own client and those of
-/// the bootstrap tokens.
+/// Returns the objects that Muster installs with the CA key: those of its own client, of the bootstrap
+/// tokens, and of the API servers that it adds.
 fn all_objects(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
     let own = controller_rbac::objects(&cluster.spec.name, has_policies(cluster));
-    Ok([own.map_err(|err| LinkError::failing(err.to_string()))?, wanted(cluster)?].concat())
+    let own = own.map_err(|err| LinkError::failing(err.to_string()))?;
+    Ok([own, wanted(cluster)?, vec![rbac::kubelet_client_binding()]].concat())
 }
 
 /// Checks whether the cluster's version supports the admission policies that restrict Muster's

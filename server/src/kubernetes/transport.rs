@@ -10,7 +10,7 @@ use std::{
 
 use http::{
     HeaderValue, Uri,
-    header::{AUTHORIZATION, InvalidHeaderValue},
+    header::{AUTHORIZATION, InvalidHeaderValue, USER_AGENT},
 };
 use hyper_util::{
     client::legacy::{
@@ -48,6 +48,8 @@ use crate::{clusters::client_identity::LinkCredential, context::Server};
 
 /// The time after which an idle connection is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The user agent, which identifies Muster's requests in a cluster's audit log.
+const PRODUCT: &str = concat!("muster/", env!("CARGO_PKG_VERSION"));
 
 /// Trust anchors and credentials for a cluster's API servers.
 #[derive(Clone)]
@@ -111,6 +113,7 @@ impl Transport {
         let (bearer, guard) = (self.bearer.clone(), closed.drop_guard());
         let service = service_fn(move |mut request: http::Request<Body>| {
             let _closes_on_drop = &guard;
+            request.headers_mut().insert(USER_AGENT, HeaderValue::from_static(PRODUCT));
             if let Some(bearer) = &bearer {
                 request.headers_mut().insert(AUTHORIZATION, bearer.clone());
             }

@@ -310,6 +310,7 @@ pub(crate) fn random_import_command(state: &State, cluster: ClusterId, by: u8) -
 
 pub(crate) fn credentials(revision: u64) -> Credentials {
     Credentials {
+        is_superseded: false,
         secret: SealedSecret { revision, ..secret(8) },
         server: "192.0.2.10:6443".into(),
         user: "kubernetes-admin".into(),

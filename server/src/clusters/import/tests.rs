@@ -141,7 +141,7 @@ async fn cluster_imported_with_only_a_kubeconfig_allows_only_workers_to_join() {
     // The kubeconfig is sealed: the state has no plaintext, and only a voter can decrypt it.
     let state = test_server.server.store.read(|state| String::from_utf8(state.to_snapshot().unwrap()).unwrap());
     assert!(!state.contains("current-context"));
-    let Credentials { secret, server, user, not_after_ms } = cluster.credentials.unwrap();
+    let Credentials { secret, server, user, not_after_ms, .. } = cluster.credentials.unwrap();
     assert_eq!((server.as_str(), user.as_str(), not_after_ms), ("192.0.2.11:6443", "", None));
     let text = Secret::Credentials(&id).open_text(&test_server.server.keys().unwrap().sealer, &secret).unwrap();
     assert_eq!(ClusterLogin::parse(&text).unwrap(), mk_kubeconfig(&pki, "abc"));

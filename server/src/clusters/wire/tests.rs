@@ -10,7 +10,8 @@ fn cluster_status_warns_before_imported_credentials_expire() {
         let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
         let not_after_ms = left_ms.map(|left_ms| NOW_MS + left_ms);
         let (secret, server) = (cluster.certificate_key.clone(), "192.0.2.11:6443".to_owned());
-        cluster.credentials = Some(Credentials { secret, server, user: "ann".into(), not_after_ms });
+        cluster.credentials =
+            Some(Credentials { secret, server, user: "ann".into(), not_after_ms, is_superseded: false });
         render(&state, &state.clusters[&CLUSTER.into()], NOW_MS)
     };
     let warned = |wire: Wire| wire.warnings.into_iter().find(|line| line.contains("muster cluster credentials prod"));

@@ -28,7 +28,8 @@ async fn installing_rbac_deletes_the_kubeadm_binding_that_auto_approves_csrs() {
         world.until_condition(LinkCondition::Connected).await;
         assert_eq!(fake_api.names("/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies").len(), policies);
         let bindings = fake_api.names(CLUSTER_BINDINGS);
-        assert!(bindings.iter().all(|name| name.starts_with("muster:")), "{bindings:?}");
+        let of_kubeadm = Vec::from_iter(bindings.iter().filter(|name| !name.starts_with("muster:")));
+        assert_eq!(of_kubeadm, ["kubeadm:apiserver-kubelet-client"]);
         assert!(world.cluster().rbac_installed);
         let (_, token) = world.worker("machine-w1", "w1").await;
         world.until_token(&token, BootstrapTokenState::Present).await;

@@ -298,7 +298,7 @@ impl SetCredentials {
             let problem = msg::kubeconfig_not_needed();
             return Err(Refusal::invalid("kubeconfig", problem));
         }
-        if let Some(problem) = cluster.unfinished_rotation().filter(|_| cluster.credentials.is_none()) {
+        if let Some(problem) = cluster.unfinished_rotation().filter(|_| cluster.active_credentials().is_none()) {
             return Err(Refusal::invalid("kubeconfig", problem));
         }
         let now = cluster.credentials.as_ref().map_or(0, |credentials| credentials.secret.revision);

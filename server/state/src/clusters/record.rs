@@ -235,6 +235,11 @@ impl Cluster {
         self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_handled_by_muster()
     }
 
+    /// Returns the imported kubeconfig if the leader authenticates with it, instead of its own certificates.
+    pub fn active_credentials(&self) -> Option<&Credentials> {
+        self.credentials.as_ref().filter(|credentials| !credentials.is_superseded)
+    }
+
     /// Checks whether Muster can issue user certificates for the cluster's API: the cluster is
     /// initialised and Muster has its CA key.
     pub fn issues_certificates(&self) -> bool {
@@ -263,4 +268,7 @@ pub struct Credentials {
     /// The expiry of the client certificate, in Unix milliseconds. `None` for a bearer token, whose
     /// expiry is unknown.
     pub not_after_ms: Option<u64>,
+    /// Whether Muster uses only the kubeconfig's server, because the CA key was imported with it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_superseded: bool,
 }

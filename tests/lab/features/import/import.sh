@@ -75,6 +75,11 @@ kubectl -n kube-system get secrets
 kubectl get clusterrolebindings,rolebindings -A -o name | grep muster
 etcd_members
 
+if [ -z "${WORKERS_ONLY:-}" ]; then
+  check "with the CA key, Muster has its own identity" "$(kubectl auth can-i watch nodes --as muster --as-group muster:controller)" yes
+  check "and does not use admin.conf" "$(count '^Credentials:' muster cluster describe old)" 0
+fi
+
 section "the same credentials again"
 muster cluster credentials old --kubeconfig "$WORK/admin.conf"
 check_eventually 30 "Muster reaches the API" True/Connected condition APIAccess old

@@ -10,8 +10,13 @@ fn nodes_join_an_imported_cluster_once_the_leader_has_connected_to_its_api_serve
     let cluster = world.state.clusters.get_mut(&world.cluster).unwrap();
     (cluster.origin, cluster.initialised) = (Origin::Imported, true);
     cluster.spec.pools[0].certificates = Certificates::Direct;
-    cluster.credentials =
-        Some(Credentials { secret: sealed(), server: String::new(), user: String::new(), not_after_ms: None });
+    cluster.credentials = Some(Credentials {
+        secret: sealed(),
+        server: String::new(),
+        user: String::new(),
+        not_after_ms: None,
+        is_superseded: false,
+    });
     world.reconcile();
     assert_eq!(world.minted, 0);
     world.run(30);
