@@ -184,6 +184,19 @@ pub struct ImagePin {
     pub is_pinned: bool,
 }
 
+/// A running container of a Pod.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Container {
+    /// The runtime's ID.
+    pub id: String,
+    /// The Pod, as `namespace/name`.
+    pub pod: String,
+    /// The container's name in its Pod.
+    pub name: String,
+    /// The creation time, in milliseconds since the Unix epoch.
+    pub created_ms: u64,
+}
+
 /// The process of one of kubeadm's static Pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodProcess {
@@ -309,6 +322,21 @@ pub trait Host: Send + Sync + 'static {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    /// Lists the images of the container runtime at this socket, each as `NAME@DIGEST`.
+    async fn image_digests(&self, _socket: &str) -> io::Result<Vec<String>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Lists the running containers of the container runtime at this socket.
+    async fn running_containers(&self, _socket: &str) -> io::Result<Vec<Container>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Stops a container with SIGTERM, and after 30 seconds with SIGKILL.
+    async fn stop_container(&self, _socket: &str, _id: &str) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Returns the directories in which the container runtime at this socket stores images.
     async fn image_directories(&self, _socket: &str) -> io::Result<Vec<String>> {
         Ok(Vec::new())
@@ -412,6 +440,11 @@ pub trait Host: Send + Sync + 'static {
     /// all processes.
     fn is_running(&self, _program: &str) -> bool {
         false
+    }
+
+    /// Returns the arguments of the process that [`Self::is_running`] finds, separated by spaces.
+    fn command_line(&self, _program: &str) -> Option<String> {
+        None
     }
 
     /// Checks whether another process holds an `fcntl` write lock on the file.

@@ -16,8 +16,8 @@ use tokio_util::task::TaskTracker;
 
 use super::output_cache::{OutputCache, is_cacheable};
 use super::{
-    Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PROXY_FILE, PodProcess, Proxy, Tail,
-    Volume, change_hash, clock, disk, process, sockets, static_pods,
+    Call, Container, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PROXY_FILE, PodProcess, Proxy,
+    Tail, Volume, change_hash, clock, disk, process, sockets, static_pods,
 };
 
 /// Directories searched for executables after the agent's PATH, because systemd's PATH may lack
@@ -321,7 +321,12 @@ impl Host for RealHost {
     }
 
     fn is_running(&self, program: &str) -> bool {
-        process::is_running_on_host(program)
+        process::find_on_host(program).is_some()
+    }
+
+    fn command_line(&self, program: &str) -> Option<String> {
+        let arguments = fs::read(format!("/proc/{}/cmdline", process::find_on_host(program)?.as_raw_nonzero())).ok()?;
+        Some(String::from_utf8_lossy(&arguments).replace('\0', " "))
     }
 
     fn is_locked(&self, path: &str) -> bool {
@@ -354,6 +359,18 @@ impl Host for RealHost {
 
     async fn images(&self, socket: &str) -> io::Result<Vec<String>> {
         sockets::images(&self.resolve(socket)).await
+    }
+
+    async fn image_digests(&self, socket: &str) -> io::Result<Vec<String>> {
+        sockets::image_digests(&self.resolve(socket)).await
+    }
+
+    async fn running_containers(&self, socket: &str) -> io::Result<Vec<Container>> {
+        sockets::running_containers(&self.resolve(socket)).await
+    }
+
+    async fn stop_container(&self, socket: &str, id: &str) -> io::Result<()> {
+        sockets::stop_container(&self.resolve(socket), id).await
     }
 
     async fn image_directories(&self, socket: &str) -> io::Result<Vec<String>> {

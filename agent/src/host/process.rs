@@ -190,11 +190,11 @@ pub(super) fn find_tagged(env_entry: &str, names: &[&str]) -> Vec<Pid> {
     found
 }
 
-/// Returns whether a process with this name is running as root in the host's PID namespace.
+/// Returns a process with this name that is running as root in the host's PID namespace.
 /// Non-root and containerised processes are ignored, so that a user or Pod cannot block the agent
 /// by running a process with that name.
-pub(super) fn is_running_on_host(name: &str) -> bool {
-    find_by_name(&[name]).into_iter().any(|pid| {
+pub(super) fn find_on_host(name: &str) -> Option<Pid> {
+    find_by_name(&[name]).into_iter().find(|pid| {
         let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap_or_default();
         let values = |key| status.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
         // Check the real UID, because any user can run a setuid binary through a link with any

@@ -12,7 +12,7 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
 
-use super::{ImagePin, ImageState};
+use super::{Container, ImagePin, ImageState};
 
 /// The gRPC path of the CRI `Version` method, which is the first call that a kubelet makes
 /// (k8s.io/cri-api, `api.proto`).
@@ -26,6 +26,8 @@ const IMAGE_STATUS_TIMEOUT: Duration = Duration::from_secs(30);
 const PULL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The timeout for stopping a Pod, which includes a call to its network plugin.
 const SANDBOX_TIMEOUT: Duration = Duration::from_secs(30);
+/// The CRI's `ContainerState.CONTAINER_RUNNING`.
+const CONTAINER_RUNNING: i32 = 1;
 
 /// Returns the inode of the socket that listens on this TCP port. Reads procfs instead of trying to
 /// bind, which could take the port from an API server that is starting.
@@ -108,13 +110,15 @@ struct PinnedImage {
 #[derive(prost::Message)]
 struct ImageList {
     #[prost(message, repeated, tag = "1")]
-    images: Vec<Tags>,
+    images: Vec<ImageNames>,
 }
 
 #[derive(prost::Message)]
-struct Tags {
+struct ImageNames {
     #[prost(string, repeated, tag = "2")]
     repo_tags: Vec<String>,
+    #[prost(string, repeated, tag = "3")]
+    repo_digests: Vec<String>,
 }
 
 /// The fields of `ImageFsInfoResponse` that the agent uses.
@@ -136,10 +140,17 @@ struct FilesystemId {
     mountpoint: String,
 }
 
+async fn list_images(socket: &Path, limit: Duration) -> io::Result<Vec<ImageNames>> {
+    let listed = call_cri::<ImageList>(socket, "/runtime.v1.ImageService/ListImages", ImageRequest::default(), limit);
+    Ok(listed.await.map_err(io::Error::other)?.images)
+}
+
 pub(super) async fn images(socket: &Path) -> io::Result<Vec<String>> {
-    let listed =
-        call_cri::<ImageList>(socket, "/runtime.v1.ImageService/ListImages", ImageRequest::default(), CRI_TIMEOUT);
-    Ok(listed.await.map_err(io::Error::other)?.images.into_iter().flat_map(|image| image.repo_tags).collect())
+    Ok(list_images(socket, CRI_TIMEOUT).await?.into_iter().flat_map(|image| image.repo_tags).collect())
+}
+
+pub(super) async fn image_digests(socket: &Path) -> io::Result<Vec<String>> {
+    Ok(list_images(socket, IMAGE_STATUS_TIMEOUT).await?.into_iter().flat_map(|image| image.repo_digests).collect())
 }
 
 pub(super) async fn image_directories(socket: &Path) -> io::Result<Vec<String>> {
@@ -209,6 +220,54 @@ pub(super) async fn stop_pod_sandboxes(socket: &Path) -> io::Result<()> {
     let stop = |sandbox| call_cri::<()>(socket, "/runtime.v1.RuntimeService/StopPodSandbox", sandbox, SANDBOX_TIMEOUT);
     let stopped = futures_util::future::join_all(listed.map_err(failed)?.items.into_iter().map(stop)).await;
     stopped.into_iter().collect::<Result<(), _>>().map_err(failed)
+}
+
+/// The fields of `ListContainersResponse` that the agent uses.
+#[derive(prost::Message)]
+struct ContainerList {
+    #[prost(message, repeated, tag = "1")]
+    containers: Vec<ListedContainer>,
+}
+
+#[derive(prost::Message)]
+struct ListedContainer {
+    #[prost(string, tag = "1")]
+    id: String,
+    #[prost(int32, tag = "6")]
+    state: i32,
+    #[prost(int64, tag = "7")]
+    created_at_ns: i64,
+    #[prost(btree_map = "string, string", tag = "8")]
+    labels: BTreeMap<String, String>,
+}
+
+#[derive(prost::Message)]
+struct StopContainerRequest {
+    #[prost(string, tag = "1")]
+    container_id: String,
+    #[prost(uint64, tag = "2")]
+    timeout_s: u64,
+}
+
+pub(super) async fn running_containers(socket: &Path) -> io::Result<Vec<Container>> {
+    let listed = call_cri::<ContainerList>(socket, "/runtime.v1.RuntimeService/ListContainers", (), SANDBOX_TIMEOUT);
+    let all = listed.await.map_err(|status| io::Error::other(status.message()))?.containers;
+    let convert = |container: ListedContainer| {
+        let label = |name: &str| container.labels.get(&format!("io.kubernetes.{name}")).cloned().unwrap_or_default();
+        Container {
+            pod: format!("{}/{}", label("pod.namespace"), label("pod.name")),
+            name: label("container.name"),
+            created_ms: u64::try_from(container.created_at_ns / 1_000_000).unwrap_or_default(),
+            id: container.id,
+        }
+    };
+    Ok(all.into_iter().filter(|container| container.state == CONTAINER_RUNNING).map(convert).collect())
+}
+
+pub(super) async fn stop_container(socket: &Path, id: &str) -> io::Result<()> {
+    let request = StopContainerRequest { container_id: id.to_owned(), timeout_s: SANDBOX_TIMEOUT.as_secs() };
+    let stopped = call_cri::<()>(socket, "/runtime.v1.RuntimeService/StopContainer", request, SANDBOX_TIMEOUT * 2);
+    stopped.await.map_err(|status| io::Error::other(status.message()))
 }
 
 async fn call_image_service(

@@ -56,7 +56,9 @@ impl Upgrade<'_> {
         self.phase("certificates");
         let (own, Revisions { control_plane, kubelet }) = (certificates::revisions(self.host), pki.update.revisions);
         let (restarted, loaded) = if self.job.kind == JobKind::UpdateControlPlanePki {
-            (Box::pin(self.update_control_plane_pki(&pki)).await?, Revisions { control_plane, ..own })
+            let restarted = Box::pin(self.update_control_plane_pki(&pki)).await?;
+            Box::pin(self.restart_added_pods(&pki)).await?;
+            (restarted, Revisions { control_plane, ..own })
         } else {
             Box::pin(self.update_kubelet_pki(&pki)).await?;
             ("kubelet".to_owned(), Revisions { kubelet, ..own })
@@ -97,6 +99,12 @@ impl Upgrade<'_> {
             }
             None => Ok(summary),
         }
+    }
+
+    async fn restart_added_pods(&self, pki: &DesiredPki<'_>) -> Result<(), JobResult> {
+        let stopped = self.stop_outdated_containers().await?;
+        // Without an overlap, they may need an API that only the next nodes' jobs bring back.
+        if pki.update.has_overlap { self.await_successors(&stopped).await } else { Ok(()) }
     }
 
     /// Has kubeadm issue, in [`WORK`], each certificate that another CA than the current one has signed.
@@ -166,6 +174,8 @@ impl Upgrade<'_> {
             }
             kubelet_certificate::remove_foreign(host, bundle).map_err(write_failure("the kubelet's certificates"))?;
         }
+        // Such a Pod may hold the endpoint's address.
+        Box::pin(self.restart_added_pods(pki)).await?;
         // Without an overlap, the API servers may still be starting.
         let (request, started_at) = (Request::get_node(&self.job.node_name), Instant::now());
         while let Err(failure) = api::call(host, KUBELET, &request).await {

@@ -8,6 +8,7 @@ pub(crate) mod baseline;
 pub(super) mod encryption;
 pub(super) mod host;
 pub(super) mod kubeconfigs;
+pub(super) mod kubelet_overrides;
 pub(crate) mod manifest;
 pub(super) mod render;
 pub(crate) mod report;

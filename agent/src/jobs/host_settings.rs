@@ -217,6 +217,7 @@ impl Upgrade<'_> {
 
     fn commit_host(&self, record: &mut HostRecord, applied: &HostConfiguration) -> Result<(), JobResult> {
         (record.applied, record.is_unfinished) = (applied.clone(), false);
+        record.working_pulls.clear();
         record.save(self.host).map_err(write_failure(RECORD))
     }
 }

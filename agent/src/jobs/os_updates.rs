@@ -106,7 +106,7 @@ impl<'a> Packages<'a> {
         Ok(Self { host, manager, stop: stop.clone(), reporter: Some(reporter) })
     }
 
-    fn log(&self, line: &str) {
+    pub(super) fn log(&self, line: &str) {
         self.reporter.into_iter().for_each(|it| it.line(format!("[patch] {}", Scrubber::default().foreign_line(line))));
     }
 
@@ -138,7 +138,8 @@ impl<'a> Packages<'a> {
         Ok(())
     }
 
-    async fn refresh(&self) -> Result<(), JobResult> {
+    /// Refreshes the package lists. If a repository is unreachable, it fails after it has refreshed the others.
+    pub(super) async fn refresh(&self) -> Result<(), JobResult> {
         match self.manager {
             Manager::Apt => apt::refresh(self).await,
             Manager::Dnf => dnf::refresh(self).await,
@@ -155,9 +156,13 @@ impl<'a> Packages<'a> {
         }
     }
 
-    /// Refreshes the package lists of a machine that is not the canary, and so needs only some repositories.
-    pub(super) async fn try_refresh(&self) -> Result<(), JobResult> {
-        self.attempt(self.refresh()).await
+    /// Checks whether the package lists have such `updates` of a package that is not among the canary's `versions`.
+    pub(super) async fn has_other_updates(&self, updates: OsUpdates, versions: &[Package]) -> Result<bool, JobResult> {
+        let pending = match self.manager {
+            Manager::Apt => apt::pending_names(self, updates).await?,
+            Manager::Dnf => dnf::pending_names(self, updates).await?,
+        };
+        Ok(pending.iter().any(|name| versions.iter().all(|package| package.name != *name)))
     }
 
     /// Downloads those of the canary's `versions` that this machine needs into [`DOWNLOADS`], and returns

@@ -34,6 +34,27 @@ fn describe(packages: usize, has_runtime: bool) -> String {
     format!("{packages} package{}{runtime}", if packages == 1 { "" } else { "s" })
 }
 
+/// Downloads the canary's versions that this machine needs, and returns them. Returns `None` if it needs
+/// updates of further packages.
+async fn follow_canary(manager: &Packages<'_>, patch: &Patch) -> Result<Option<Vec<Package>>, JobResult> {
+    let (versions, refreshed) = (parse_packages(patch)?, Box::pin(manager.refresh()).await);
+    match &refreshed {
+        Ok(()) => {}
+        // The reachable repositories may have the canary's versions.
+        Err(JobResult::Failed(failure)) => manager.log(&format!("warning: {}", failure.message)),
+        Err(stopped) => return Err(stopped.clone()),
+    }
+    if Box::pin(manager.has_other_updates(patch.updates, &versions)).await? {
+        return Ok(None);
+    }
+    let needed = Box::pin(manager.download(&versions)).await?;
+    if needed.is_empty() {
+        // Only fresh lists show that there is nothing to install.
+        refreshed?;
+    }
+    Ok(Some(needed))
+}
+
 impl Kubeadm {
     /// Runs `prepare-patch` or `patch`.
     pub(crate) async fn patch(&self, job: &Job, reporter: &JobReporter) -> JobResult {
@@ -77,10 +98,14 @@ impl Upgrade<'_> {
             if patch.canary {
                 patch.packages = texts(&Box::pin(manager.resolve(patch.updates)).await?);
                 result.packages.clone_from(&patch.packages);
+                needed = Box::pin(manager.download(&parse_packages(&patch)?)).await?;
+            } else if let Some(downloaded) = Box::pin(follow_canary(&manager, &patch)).await? {
+                needed = downloaded;
             } else {
-                Box::pin(manager.try_refresh()).await?;
+                let result = PatchResult { has_other_updates: true, ..result };
+                let summary = "the canary's versions lack some of this node's updates".to_owned();
+                return Ok(Observations { patch: Some(Box::new(result)), ..done(summary) });
             }
-            needed = Box::pin(manager.download(&parse_packages(&patch)?)).await?;
             let finding = Box::pin(reboot::finding(self.host, &self.kubeadm.reboot_cache)).await;
             result.needs_reboot = finding.is_some_and(|finding| finding.check == REBOOT_REQUIRED);
         }

@@ -8,6 +8,7 @@
 //!
 //! The jobs of other features, such as installs, patches and CA rotations, take these steps through [`Upgrade`].
 
+mod added_pods;
 mod archives;
 pub(in crate::jobs) mod binaries;
 pub(crate) mod certificates;
@@ -177,7 +178,13 @@ impl Kubeadm {
         reporter: &JobReporter,
     ) -> Result<Vec<&'static str>, JobResult> {
         let upgrade = Upgrade::new(self, job, reporter, Target::default());
-        Box::pin(upgrade.restart_stale(transaction, before)).await
+        let restarted = Box::pin(upgrade.restart_stale(transaction, before)).await?;
+        let stopped = Box::pin(upgrade.stop_outdated_containers()).await?;
+        // Otherwise they may need an API that only the next nodes' renewals bring back.
+        if matches!(before, HealthBefore::ApiReady) {
+            Box::pin(upgrade.await_successors(&stopped)).await?;
+        }
+        Ok(restarted)
     }
 }
 

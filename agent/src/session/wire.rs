@@ -160,8 +160,8 @@ pub fn report(report: Report) -> join::Report {
             message.node = seen.node.map(|observed| node(*observed));
             message.summary = seen.summary;
             message.patch = seen.patch.map(|result| {
-                let PatchResult { packages, has_downloads, needs_reboot, kernel } = *result;
-                join::PatchResult { packages, has_downloads, needs_reboot, kernel }
+                let PatchResult { packages, has_downloads, has_other_updates, needs_reboot, kernel } = *result;
+                join::PatchResult { packages, has_downloads, has_other_updates, needs_reboot, kernel }
             });
         }
         Outcome::Failed(why) => {

@@ -1,6 +1,6 @@
 //! The data that servers and agents exchange to rotate a cluster's CAs. See docs/clusters/rotate-ca.md.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::Path};
 
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, VariantArray};
@@ -11,6 +11,31 @@ pub const AWAITING_CONFIRMATION: &str = "awaiting confirmation";
 pub const UPDATE_PATH: &str = "/run/muster/pki-update.json";
 /// The file with the [`Revisions`] that a node has loaded, as JSON. A reset deletes it with `ca.crt`.
 pub const REVISIONS_PATH: &str = "/etc/kubernetes/pki/ca.revisions.json";
+
+/// The files and directories of a node that hold the cluster's CAs, or credentials that they have issued.
+pub const CREDENTIAL_PATHS: [&str; 7] = [
+    "/etc/kubernetes/admin.conf",
+    "/etc/kubernetes/super-admin.conf",
+    "/etc/kubernetes/controller-manager.conf",
+    "/etc/kubernetes/scheduler.conf",
+    "/etc/kubernetes/kubelet.conf",
+    "/etc/kubernetes/pki",
+    "/var/lib/kubelet/pki",
+];
+
+/// Returns the parts of [`CREDENTIAL_PATHS`] that a `hostPath` volume with this path provides. A volume of `/` or
+/// `/etc` counts as none, because exporters and scanners mount those.
+#[must_use]
+pub fn mounted_credentials(host_path: &str) -> Vec<&str> {
+    let volume = Path::new(host_path);
+    if CREDENTIAL_PATHS.iter().any(|path| volume.starts_with(path)) {
+        vec![host_path.trim_end_matches('/')]
+    } else if volume == Path::new("/etc/kubernetes") {
+        CREDENTIAL_PATHS.into_iter().filter(|path| Path::new(path).starts_with(volume)).collect()
+    } else {
+        Vec::new()
+    }
+}
 
 /// One of the signing keys that a cluster's control planes share.
 #[derive(

@@ -10,6 +10,7 @@ pub mod difference;
 pub mod encryption;
 pub mod endpoint;
 pub mod files;
+pub mod kubelet_overrides;
 
 use std::collections::{BTreeMap, BTreeSet};
 

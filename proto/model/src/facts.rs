@@ -144,6 +144,9 @@ fields! {
         /// The SHA-256 of the names of a joined node's kubelet flags. A new kubelet accepts either
         /// all nodes with the same digest or none.
         kubelet_flags_digest: String = "",
+        /// The [fields of the kubelet's configuration](crate::configuration::kubelet_overrides::Overrides) that
+        /// something outside Muster overrides on a joined node.
+        kubelet_overrides: BTreeMap<String, String> = "",
         /// The container runtime and version, such as `containerd 2.1.9`. Empty if no CRI socket
         /// responds.
         container_runtime: String = "Runtime",

@@ -1648,6 +1648,30 @@ pub struct ClusterMaintenance {
     /// The requested power cuts that the disruption policy holds back, up to 100.
     #[prost(message, repeated, tag = "9")]
     pub pending_power_cuts: ::prost::alloc::vec::Vec<PendingPowerCut>,
+    /// The pools in which an automatic patch has failed on nodes that no later patch has updated.
+    #[prost(message, repeated, tag = "10")]
+    pub failed_patches: ::prost::alloc::vec::Vec<FailedPatch>,
+}
+/// The nodes of one pool on which an automatic patch has failed.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FailedPatch {
+    #[prost(string, tag = "1")]
+    pub pool: ::prost::alloc::string::String,
+    /// The pool's osUpdates: security or all.
+    #[prost(string, tag = "2")]
+    pub updates: ::prost::alloc::string::String,
+    /// The number of nodes.
+    #[prost(uint32, tag = "3")]
+    pub count: u32,
+    /// The name of the first node.
+    #[prost(string, tag = "4")]
+    pub node_name: ::prost::alloc::string::String,
+    /// The ID of the operation that has failed on the first node.
+    #[prost(string, tag = "5")]
+    pub operation: ::prost::alloc::string::String,
+    /// The first node's error.
+    #[prost(string, tag = "6")]
+    pub message: ::prost::alloc::string::String,
 }
 /// A place in a pool's budget, which a node name holds until it is Ready and has passed its health gates.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11131,6 +11155,8 @@ pub mod problem {
         Stuck = 250,
         /// A rollout or reboot has stopped and needs manual intervention.
         MaintenanceStopped = 260,
+        /// An automatic patch has failed, and no later patch of its nodes has succeeded.
+        PatchFailed = 265,
         /// A node or a `ConfigMap` differs from the cluster file, because it was edited directly or has
         /// not been updated.
         ConfigurationMismatch = 270,
@@ -11198,6 +11224,7 @@ pub mod problem {
                 Self::PreflightFailing => "PreflightFailing",
                 Self::Stuck => "Stuck",
                 Self::MaintenanceStopped => "MaintenanceStopped",
+                Self::PatchFailed => "PatchFailed",
                 Self::ConfigurationMismatch => "ConfigurationMismatch",
                 Self::MaintenanceWaiting => "MaintenanceWaiting",
                 Self::BackupOld => "BackupOld",
@@ -11247,6 +11274,7 @@ pub mod problem {
                 "PreflightFailing" => Some(Self::PreflightFailing),
                 "Stuck" => Some(Self::Stuck),
                 "MaintenanceStopped" => Some(Self::MaintenanceStopped),
+                "PatchFailed" => Some(Self::PatchFailed),
                 "ConfigurationMismatch" => Some(Self::ConfigurationMismatch),
                 "MaintenanceWaiting" => Some(Self::MaintenanceWaiting),
                 "BackupOld" => Some(Self::BackupOld),

@@ -6239,6 +6239,9 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterMaintenance", len)?;
         if true {
             struct_ser.serialize_field("paused", &self.paused)?;
@@ -6273,6 +6276,9 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             struct_ser.serialize_field("pendingPowerCuts", &self.pending_power_cuts)?;
         }
+        if true {
+            struct_ser.serialize_field("failedPatches", &self.failed_patches)?;
+        }
         struct_ser.end()
     }
 }
@@ -6298,6 +6304,8 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             "heldPlaces",
             "pending_power_cuts",
             "pendingPowerCuts",
+            "failed_patches",
+            "failedPatches",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -6313,6 +6321,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             KeyRemoval,
             HeldPlaces,
             PendingPowerCuts,
+            FailedPatches,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -6345,6 +6354,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             "keyRemoval" | "key_removal" => Ok(GeneratedField::KeyRemoval),
                             "heldPlaces" | "held_places" => Ok(GeneratedField::HeldPlaces),
                             "pendingPowerCuts" | "pending_power_cuts" => Ok(GeneratedField::PendingPowerCuts),
+                            "failedPatches" | "failed_patches" => Ok(GeneratedField::FailedPatches),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -6375,6 +6385,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                 let mut key_removal__ = None;
                 let mut held_places__ = None;
                 let mut pending_power_cuts__ = None;
+                let mut failed_patches__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Paused => {
@@ -6445,6 +6456,12 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             }
                             pending_power_cuts__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::FailedPatches => {
+                            if failed_patches__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("failedPatches"));
+                            }
+                            failed_patches__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ClusterMaintenance {
@@ -6459,6 +6476,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                     key_removal: key_removal__.unwrap_or_default(),
                     held_places: held_places__.unwrap_or_default(),
                     pending_power_cuts: pending_power_cuts__.unwrap_or_default(),
+                    failed_patches: failed_patches__.unwrap_or_default(),
                 })
             }
         }
@@ -11481,6 +11499,185 @@ impl<'de> serde::Deserialize<'de> for ExportEtcdSnapshotRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ExportEtcdSnapshotRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for FailedPatch {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FailedPatch", len)?;
+        if true {
+            struct_ser.serialize_field("pool", &self.pool)?;
+        }
+        if true {
+            struct_ser.serialize_field("updates", &self.updates)?;
+        }
+        if true {
+            struct_ser.serialize_field("count", &self.count)?;
+        }
+        if true {
+            struct_ser.serialize_field("nodeName", &self.node_name)?;
+        }
+        if true {
+            struct_ser.serialize_field("operation", &self.operation)?;
+        }
+        if true {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for FailedPatch {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "pool",
+            "updates",
+            "count",
+            "node_name",
+            "nodeName",
+            "operation",
+            "message",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Pool,
+            Updates,
+            Count,
+            NodeName,
+            Operation,
+            Message,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "pool" => Ok(GeneratedField::Pool),
+                            "updates" => Ok(GeneratedField::Updates),
+                            "count" => Ok(GeneratedField::Count),
+                            "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
+                            "operation" => Ok(GeneratedField::Operation),
+                            "message" => Ok(GeneratedField::Message),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = FailedPatch;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.FailedPatch")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FailedPatch, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut pool__ = None;
+                let mut updates__ = None;
+                let mut count__ = None;
+                let mut node_name__ = None;
+                let mut operation__ = None;
+                let mut message__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Pool => {
+                            if pool__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pool"));
+                            }
+                            pool__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Updates => {
+                            if updates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("updates"));
+                            }
+                            updates__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Count => {
+                            if count__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("count"));
+                            }
+                            count__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::NodeName => {
+                            if node_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeName"));
+                            }
+                            node_name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Operation => {
+                            if operation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("operation"));
+                            }
+                            operation__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(FailedPatch {
+                    pool: pool__.unwrap_or_default(),
+                    updates: updates__.unwrap_or_default(),
+                    count: count__.unwrap_or_default(),
+                    node_name: node_name__.unwrap_or_default(),
+                    operation: operation__.unwrap_or_default(),
+                    message: message__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.FailedPatch", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for FileContent {
@@ -20979,6 +21176,7 @@ impl serde::Serialize for problem::Kind {
             Self::PreflightFailing => "PreflightFailing",
             Self::Stuck => "Stuck",
             Self::MaintenanceStopped => "MaintenanceStopped",
+            Self::PatchFailed => "PatchFailed",
             Self::ConfigurationMismatch => "ConfigurationMismatch",
             Self::MaintenanceWaiting => "MaintenanceWaiting",
             Self::BackupOld => "BackupOld",
@@ -21034,6 +21232,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "PreflightFailing",
             "Stuck",
             "MaintenanceStopped",
+            "PatchFailed",
             "ConfigurationMismatch",
             "MaintenanceWaiting",
             "BackupOld",
@@ -21118,6 +21317,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "PreflightFailing" => Ok(problem::Kind::PreflightFailing),
                     "Stuck" => Ok(problem::Kind::Stuck),
                     "MaintenanceStopped" => Ok(problem::Kind::MaintenanceStopped),
+                    "PatchFailed" => Ok(problem::Kind::PatchFailed),
                     "ConfigurationMismatch" => Ok(problem::Kind::ConfigurationMismatch),
                     "MaintenanceWaiting" => Ok(problem::Kind::MaintenanceWaiting),
                     "BackupOld" => Ok(problem::Kind::BackupOld),

@@ -362,6 +362,9 @@ pub struct PatchResult {
     /// The release of the kernel that must run after that reboot. Empty if it is unknown.
     #[prost(string, tag = "4")]
     pub kernel: ::prost::alloc::string::String,
+    /// Whether prepare-patch has found requested updates of packages that the canary's versions lack.
+    #[prost(bool, tag = "5")]
+    pub has_other_updates: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Failure {

@@ -2325,6 +2325,9 @@ impl serde::Serialize for PatchResult {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.PatchResult", len)?;
         if true {
             struct_ser.serialize_field("packages", &self.packages)?;
@@ -2337,6 +2340,9 @@ impl serde::Serialize for PatchResult {
         }
         if true {
             struct_ser.serialize_field("kernel", &self.kernel)?;
+        }
+        if true {
+            struct_ser.serialize_field("hasOtherUpdates", &self.has_other_updates)?;
         }
         struct_ser.end()
     }
@@ -2354,6 +2360,8 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
             "needs_reboot",
             "needsReboot",
             "kernel",
+            "has_other_updates",
+            "hasOtherUpdates",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2362,6 +2370,7 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
             HasDownloads,
             NeedsReboot,
             Kernel,
+            HasOtherUpdates,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2387,6 +2396,7 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
                             "hasDownloads" | "has_downloads" => Ok(GeneratedField::HasDownloads),
                             "needsReboot" | "needs_reboot" => Ok(GeneratedField::NeedsReboot),
                             "kernel" => Ok(GeneratedField::Kernel),
+                            "hasOtherUpdates" | "has_other_updates" => Ok(GeneratedField::HasOtherUpdates),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2410,6 +2420,7 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
                 let mut has_downloads__ = None;
                 let mut needs_reboot__ = None;
                 let mut kernel__ = None;
+                let mut has_other_updates__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Packages => {
@@ -2436,6 +2447,12 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
                             }
                             kernel__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::HasOtherUpdates => {
+                            if has_other_updates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hasOtherUpdates"));
+                            }
+                            has_other_updates__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(PatchResult {
@@ -2443,6 +2460,7 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
                     has_downloads: has_downloads__.unwrap_or_default(),
                     needs_reboot: needs_reboot__.unwrap_or_default(),
                     kernel: kernel__.unwrap_or_default(),
+                    has_other_updates: has_other_updates__.unwrap_or_default(),
                 })
             }
         }

@@ -1,8 +1,11 @@
 //! Reports stalled rollouts, reboots and drains as health problems, and recognises the disruption
 //! that is normal while they run.
 
+use muster_model::enums::OsUpdates;
 use muster_model::release::VersionNumbers;
-use muster_proto::admin::v1::{Cluster, HeldPlace, Node, PendingPowerCut, SafetyPause, node_maintenance::Step};
+use muster_proto::admin::v1::{
+    Cluster, FailedPatch, HeldPlace, Node, PendingPowerCut, SafetyPause, node_maintenance::Step,
+};
 
 use crate::show::{self, cluster_name};
 use crate::{FleetView, Kind, Problem, Severity, control_planes, duration_suffix, expiry, truncated_list};
@@ -67,6 +70,23 @@ pub(crate) fn pending_power_cuts(known: &FleetView<'_>, cluster: &Cluster) -> Ve
         Problem { severity: Severity::Notice.into(), ..problem }
     };
     all.chunk_by(|one, next| one.operation == next.operation).map(describe).collect()
+}
+
+/// Returns a problem for each pool that lacks the updates of an automatic patch.
+pub(crate) fn failed_patches(cluster: &Cluster) -> Vec<Problem> {
+    let name = cluster_name(cluster);
+    let describe = |failed: &FailedPatch| {
+        let FailedPatch { pool, updates, count, node_name, operation, message } = failed;
+        let others = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+        let what = format!("the automatic patch of {name} has failed on {node_name}{others}");
+        let option = if updates == OsUpdates::Security.word() { " --security" } else { "" };
+        let fix = format!(
+            "to see each node's error: `muster operation describe {operation}`; after correcting it: `muster node \
+             patch --cluster {name} --pool {pool}{option}`"
+        );
+        Problem::new(Kind::PatchFailed, &name, &what, message, &fix)
+    };
+    cluster.maintenance.iter().flat_map(|maintenance| &maintenance.failed_patches).map(describe).collect()
 }
 
 pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {

@@ -112,6 +112,7 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
         plan.blockers.extend(blockers::all(&inputs, &plan.from));
         plan.blockers.retain(|blocker| !plan.is_repair || blocker != NOT_INSPECTED);
         configuration::check_drift(&inputs, &mut plan);
+        configuration::check_kubelet_overrides(&inputs, &mut plan);
         configuration::check_nodes_ahead(&inputs, &mut plan);
     }
     plan

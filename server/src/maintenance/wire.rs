@@ -1,12 +1,15 @@
 //! Renders the status of upgrades, drains and reboots for the admin API, including the reasons why
 //! they are waiting.
 
+use std::collections::BTreeMap;
+
 use muster_model::configuration::difference::{Difference, keep_lines};
+use muster_model::enums::OsUpdates;
 use muster_model::maintenance::{drain::DrainOptions, label_selector::LabelSelector, seconds::Seconds};
 use muster_model::release::{EtcdStep, EtcdVerdict, VersionNumbers};
 use muster_planner::maintenance::{MaintenancePlan, NodeView, RolloutView, UpdateResult, Wait, Work};
 use muster_proto::admin::v1::{
-    ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, NodeMaintenance,
+    ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, FailedPatch, NodeMaintenance,
     Rollout as WireUpgrade, SafetyPause, node_maintenance::Step as WireStep, rollout::Stage as WireStage,
 };
 use muster_state::{
@@ -60,6 +63,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         cordoned: count(machines, |machine| machine.step().is_some_and(|step| step != Step::Verifying)),
         held_places: crate::power::wire::held_places(state, cluster, now_ms),
         pending_power_cuts: crate::power::wire::pending_cuts(state, cluster, now_ms),
+        failed_patches: failed_patches(state, cluster),
         ..ClusterMaintenance::default()
     };
     if let Some(maintenance_plan) = &maintenance_plan {
@@ -78,6 +82,27 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         }
     }
     (rendered != ClusterMaintenance::default()).then_some(rendered)
+}
+
+fn failed_patches(state: &State, cluster: &Cluster) -> Vec<FailedPatch> {
+    if cluster.spec.pools.iter().all(|pool| pool.os_updates == OsUpdates::None) {
+        return Vec::new();
+    }
+    let mut by_pool = BTreeMap::new();
+    for node in state.nodes_of(&cluster.id) {
+        let Some((operation, why)) = state.failed_automatic_patch(cluster, node) else { continue };
+        let Some(pool) = cluster.pool_of(node) else { continue };
+        let failed = by_pool.entry(&pool.name).or_insert_with(|| FailedPatch {
+            pool: pool.name.clone(),
+            updates: pool.os_updates.to_string(),
+            count: 0,
+            node_name: node.label(),
+            operation: operation.id(),
+            message: why.to_string(),
+        });
+        failed.count += 1;
+    }
+    by_pool.into_values().collect()
 }
 
 /// Renders the versions of a cluster's configuration, and the manual changes (drift) found in it.

@@ -52,6 +52,8 @@ pub(crate) struct HostRecord {
     pub(crate) stale: BTreeSet<Subsystem>,
     /// Whether the container runtime has an outdated proxy or trust store.
     pub(crate) needs_runtime_restart: bool,
+    /// An image of each changed registry that could be pulled before the unfinished change, by the registry's name.
+    pub(crate) working_pulls: BTreeMap<String, String>,
     /// The network that was last confirmed.
     pub(crate) network: Network,
     /// The key of the job whose new network was not confirmed, and its error.

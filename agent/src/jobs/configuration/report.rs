@@ -15,7 +15,7 @@ use super::encryption::fingerprints;
 use super::host::HostRecord;
 use super::render::{ConfigMaps, Renderer};
 use super::transaction::{TRANSACTION, Transaction};
-use super::{BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, manifest};
+use super::{BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, kubelet_overrides, manifest};
 use crate::clients::api::{self, Request};
 use crate::host::change_hash;
 use crate::host::content::read_text;
@@ -60,6 +60,7 @@ impl Kubeadm {
     pub(crate) async fn add_configuration_to(&self, report: &mut Preflight) {
         let host = self.host.as_ref();
         self.add_revisions_to(report);
+        report.kubelet_overrides = kubelet_overrides::foreign(host);
         report.api_endpoints = kubeconfigs::endpoints(host);
         let api_server = manifest::parse(&read_text(host, &API.manifest()));
         report.has_encryption_config = manifest::flag(&api_server, encryption::FLAG).is_some();

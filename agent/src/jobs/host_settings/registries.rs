@@ -11,7 +11,7 @@ use muster_dial::Egress;
 use muster_model::Cause;
 use muster_model::host::{HostConfiguration, Registry, certificates, split_url};
 use muster_trust::{Anchor, Pin, VerifyError};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::services::proxy_variables;
 use super::{Convergence, Direction, File, HEADER, cannot_apply};
@@ -29,6 +29,10 @@ const CA_FILE: &str = "ca-muster.crt";
 const PROBE_HOST: &str = "muster-probe.invalid";
 /// The timeout for a probe. containerd gives a connection 30 seconds.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(75);
+/// The timeout for pulling an image that the node has, before a change. A site may drop packets to the registry.
+const WORKING_PULL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a pull may keep failing after a change.
+const PULL_RETRY_TIME: Duration = Duration::from_secs(3);
 const ISSUER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The first containerd that sends a registry's headers to its token service too.
 const AUTHENTICATES_TOKENS: (u32, u32) = (2, 1);
@@ -53,6 +57,8 @@ enum Refusal {
     Credentials,
     Certificate,
     Proxy,
+    /// The URL answers with something else than a manifest, such as the start page of a registry's web interface.
+    NotARegistry,
     Unreachable,
 }
 
@@ -125,6 +131,9 @@ fn judge(error: &str, is_login_sent: Option<bool>) -> Result<(), Refusal> {
     let has = |words: &[&str]| words.iter().any(|it| error.contains(it));
     if has(&[&format!("//{PROBE_HOST}/")]) {
         Err(Refusal::Ignored)
+    } else if has(&["unexpected media type"]) {
+        // containerd does not fall back to the next endpoint, and its error ends with "not found".
+        Err(Refusal::NotARegistry)
     } else if has(&["x509:"]) {
         Err(Refusal::Certificate)
     } else if has(&[
@@ -145,6 +154,20 @@ fn judge(error: &str, is_login_sent: Option<bool>) -> Result<(), Refusal> {
         Ok(())
     } else {
         Err(Refusal::Unreachable)
+    }
+}
+
+/// Removes the start of a pull's `error`, which only repeats the image's name.
+fn without_reference<'a>(error: &'a str, image: &str) -> &'a str {
+    error.rsplit(&format!("{image}\": ")).next().unwrap_or_default()
+}
+
+fn not_a_registry(url: &str) -> String {
+    match split_url(url).filter(|(_, _, path)| !path.is_empty() && !path.starts_with("/v2/")) {
+        Some((scheme, authority, project)) => {
+            format!("{url} is not a registry's API; that of a project is at {scheme}://{authority}/v2{project}")
+        }
+        None => format!("{url} is not a registry's API"),
     }
 }
 
@@ -185,6 +208,7 @@ impl Convergence<'_> {
             if has_new_route && desired.settings.proxy.is_some() && endpoints.is_empty() {
                 job.probe_proxy().await?;
             }
+            Box::pin(self.record_working_pulls()).await?;
         }
         let of_registry = |registry: &Registry| {
             let (mirrors, own) = Endpoint::of(desired, registry);
@@ -192,7 +216,37 @@ impl Convergence<'_> {
         };
         // Every CA exists before a file names it.
         let (cas, hosts): (Vec<_>, Vec<_>) = desired.settings.registries.iter().map(of_registry).unzip();
-        self.sync(Subsystem::Registries, &Vec::from_iter(cas.into_iter().flatten().chain(hosts))).and(restarted)
+        self.sync(Subsystem::Registries, &Vec::from_iter(cas.into_iter().flatten().chain(hosts))).and(restarted)?;
+        for image in self.record.working_pulls.values().filter(|_| self.direction == Direction::Forward) {
+            Box::pin(job.check_pull(image)).await?;
+        }
+        Ok(())
+    }
+
+    /// Records, for each registry whose settings change, an image of this node that can be pulled before the change.
+    async fn record_working_pulls(&mut self) -> Result<(), JobResult> {
+        let (job, desired, previous) = (self.job, self.desired, &self.record.applied);
+        let has_changed = |registry: &&Registry| {
+            let before = previous.settings.registry(&registry.name).map(|it| Endpoint::of(previous, it));
+            before != Some(Endpoint::of(desired, registry))
+        };
+        let changed: Vec<&Registry> = desired.settings.registries.iter().filter(has_changed).collect();
+        if changed.is_empty() || job.job.kind != JobKind::UpdateHost {
+            return Ok(());
+        }
+        // A pull by digest moves no tag, so it cannot change what a Pod runs.
+        let images = job.host.image_digests(SOCKET).await.unwrap_or_default();
+        for Registry { name, .. } in changed {
+            let image = images.iter().find(|image| image.starts_with(&format!("{name}/")));
+            match image {
+                Some(image) if job.pull_within(image, WORKING_PULL_TIMEOUT).await?.is_ok() => {
+                    self.record.working_pulls.insert(name.clone(), image.clone());
+                }
+                _ if self.record.working_pulls.contains_key(name) => {}
+                _ => job.reporter.line(format!("[host] no pull from {name} is tested: none is known to work")),
+            }
+        }
+        self.save()
     }
 }
 
@@ -219,6 +273,27 @@ impl Upgrade<'_> {
         self.probe_registries(&applied, &Endpoint::required(&applied)).await
     }
 
+    /// Pulls an image as the kubelet would. The inner result has the runtime's error.
+    async fn pull_within(&self, image: &str, limit: Duration) -> Result<Result<(), String>, JobResult> {
+        let pulled = self.job.stop.run_until_cancelled(timeout(limit, self.host.pull_image(SOCKET, image))).await;
+        Ok(match pulled.ok_or(JobResult::Stopped)? {
+            Ok(outcome) => outcome.map_err(|error| error.to_string()),
+            Err(_) => Err(format!("no answer within {} s", limit.as_secs())),
+        })
+    }
+
+    /// Fails if `image`, which could be pulled with the previous settings, no longer can.
+    async fn check_pull(&self, image: &str) -> Result<(), JobResult> {
+        let started_at = Instant::now();
+        while let Err(error) = self.pull_within(image, PROBE_TIMEOUT).await? {
+            let cause = self.scrubber.foreign_line(without_reference(&error, image));
+            let problem = format!("with the new settings, containerd no longer pulls {image}: {cause}");
+            self.pause(started_at, PULL_RETRY_TIME, Cause::ImagePull, &problem).await?;
+        }
+        self.reporter.line(format!("[host] containerd pulls {image}"));
+        Ok(())
+    }
+
     /// Returns the runtime's error for a pull from [`PROBE_HOST`], which has these files during the pull.
     async fn pull_probe(&self, files: impl Iterator<Item = File>) -> Result<String, JobResult> {
         let directory = format!("{HOSTS_DIR}/{PROBE_HOST}");
@@ -227,14 +302,11 @@ impl Upgrade<'_> {
             self.host.write_atomic(&path, mode, content.as_bytes()).map_err(write_failure(&path))?;
         }
         let image = format!("{PROBE_HOST}/muster/probe:none");
-        let pulled =
-            self.job.stop.run_until_cancelled(timeout(PROBE_TIMEOUT, self.host.pull_image(SOCKET, &image))).await;
+        let pulled = self.pull_within(&image, PROBE_TIMEOUT).await;
         self.host.remove_all(&directory).map_err(write_failure(&directory))?;
-        Ok(match pulled.ok_or(JobResult::Stopped)? {
-            Ok(Ok(())) => ": not found".to_owned(),
-            // The start only repeats the probe's name.
-            Ok(Err(error)) => error.to_string().rsplit(&format!("{image}\": ")).next().unwrap_or_default().to_owned(),
-            Err(_) => format!("no answer within {} s", PROBE_TIMEOUT.as_secs()),
+        Ok(match pulled? {
+            Ok(()) => ": not found".to_owned(),
+            Err(error) => without_reference(&error, &image).to_owned(),
         })
     }
 
@@ -293,6 +365,7 @@ impl Upgrade<'_> {
                     format!("the proxy does not connect to {url}"),
                     "Correct the proxy's settings or rules, or add the host to noProxy",
                 ),
+                Err(Refusal::NotARegistry) => (not_a_registry(url), "Correct the URL"),
                 Err(Refusal::Unreachable) => {
                     (format!("containerd cannot reach {url}"), "Check its name, its firewall and the proxy")
                 }
@@ -313,6 +386,14 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn start_page_of_a_web_interface_is_not_taken_for_a_missing_image() {
+        let error = "unexpected media type text/html for sha256:0f1e: not found";
+        assert_eq!((judge(error, None), judge(": not found", None)), (Err(Refusal::NotARegistry), Ok(())));
+        assert!(not_a_registry("https://m.org:8443/hub").ends_with(" at https://m.org:8443/v2/hub"));
+        assert_eq!(not_a_registry("https://m.org"), "https://m.org is not a registry's API");
+    }
 
     #[test]
     fn mirror_gets_the_ca_and_password_of_its_own_entry_and_the_registry_does_not() {

@@ -88,6 +88,12 @@ async fn pending(apt: &Packages<'_>) -> Result<(Vec<Package>, Vec<Package>), Job
     Ok((all, security))
 }
 
+pub(super) async fn pending_names(apt: &Packages<'_>, updates: OsUpdates) -> Result<Vec<String>, JobResult> {
+    let (all, security) = pending(apt).await?;
+    let wanted = if updates == OsUpdates::Security { security } else { all };
+    Ok(wanted.into_iter().map(|package| package.name).collect())
+}
+
 pub(super) async fn count(apt: &Packages<'_>) -> Option<(usize, usize)> {
     pending(apt).await.ok().map(|(all, security)| (all.len(), security.len()))
 }

@@ -53,13 +53,24 @@ async fn download_upgrade(dnf: &Packages<'_>, options: &str) -> Result<Vec<Packa
     Ok(downloaded(dnf).await?.into_iter().map(|(package, _)| package).collect())
 }
 
+/// Returns the name of each package that has such `updates`, once for each architecture.
+async fn query_upgrades(dnf: &Packages<'_>, updates: OsUpdates, options: &str) -> Result<Vec<String>, JobResult> {
+    let security = if updates == OsUpdates::Security { " --security" } else { "" };
+    let query = "repoquery --upgrades --latest-limit=1 --queryformat=update:%{name}.%{arch}\\n";
+    let lines = dnf.run(words(&format!("dnf -q {options} {} {query}{security}", without_kubernetes()))).await?;
+    let name = |line: &String| Some(line.strip_prefix("update:")?.rsplit_once('.')?.0.to_owned());
+    Ok(lines.iter().filter_map(name).collect())
+}
+
+pub(super) async fn pending_names(dnf: &Packages<'_>, updates: OsUpdates) -> Result<Vec<String>, JobResult> {
+    query_upgrades(dnf, updates, CACHED).await
+}
+
 pub(super) async fn count(dnf: &Packages<'_>) -> Option<(usize, usize)> {
-    let count = async |options: &str| {
-        let query = "repoquery --upgrades --latest-limit=1 --queryformat=update:%{name}.%{arch}\\n";
-        let command = format!("dnf -q --cacheonly {ALL_REPOSITORIES} {} {query}{options}", without_kubernetes());
-        Some(dnf.run(words(&command)).await.ok()?.iter().filter(|line| line.starts_with("update:")).count())
-    };
-    Some((count("").await?, count(" --security").await?))
+    let options = format!("--cacheonly {ALL_REPOSITORIES}");
+    let all = query_upgrades(dnf, OsUpdates::All, &options).await.ok()?;
+    let security = query_upgrades(dnf, OsUpdates::Security, &options).await.ok()?;
+    Some((all.len(), security.len()))
 }
 
 pub(super) async fn refresh(dnf: &Packages<'_>) -> Result<(), JobResult> {

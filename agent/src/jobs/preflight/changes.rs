@@ -12,6 +12,9 @@ const PROGRAMS: [&str; 6] = ["kubeadm", "kubelet", "kubectl", "containerd", "cri
 const MONITORED_DIRS: [&str; 4] =
     ["/etc/kubernetes", "/etc/kubernetes/manifests", "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"];
 
+/// A socket that the kubelet creates at each start, after which it may have other flags.
+const KUBELET_SOCKET: &str = "/var/lib/kubelet/device-plugins/kubelet.sock";
+
 impl Kubeadm {
     /// Returns a fingerprint that changes when a monitored binary, kubeadm file or managed file is
     /// modified, or when the installed or available packages change.
@@ -21,6 +24,7 @@ impl Kubeadm {
             |dir| host.files(dir).unwrap_or_default().into_iter().map(move |name| format!("{dir}/{name}"));
         let mut paths: Vec<String> = MONITORED_DIRS.into_iter().flat_map(in_directory).collect();
         paths.extend(FLAG_FILES.map(str::to_owned));
+        paths.push(KUBELET_SOCKET.to_owned());
         paths.sort_unstable();
         let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
         let programs = PROGRAMS.map(|program| host.program_stamp(program));

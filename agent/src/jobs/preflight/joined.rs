@@ -27,6 +27,7 @@ pub(super) async fn findings(host: &dyn Host, joined_with: &Requirements, report
     checks.kubelet();
     checks.storage();
     checks.raid_arrays();
+    checks.resolver_file();
     checks.name_servers();
     checks.proxies();
     checks.system();
@@ -92,6 +93,17 @@ impl Checks<'_> {
             let fix = "replace the disk, and add the new one to the array. On the reference image, run `boot-mirror add \
                        DISK`";
             self.warn(DISK_DEGRADED, &degraded.join("; "), fix);
+        }
+    }
+
+    /// Checks the file that the kubelet reads for each Pod sandbox. `kubeadm init` puts that of systemd-resolved
+    /// into the cluster's `kubelet-config` if the first control plane runs it, and every node inherits that.
+    fn resolver_file(&mut self) {
+        let file = &self.requirements.resolv_conf;
+        if file.starts_with('/') && self.host.read(file).is_err() {
+            let seen = format!("the kubelet's resolvConf is {file}, which this machine lacks");
+            let fix = "create that file, or set kubelet.resolvConf for this node's pool in the cluster file";
+            self.warn("ResolverFile", &seen, fix);
         }
     }
 

@@ -6,6 +6,7 @@ use muster_model::Cause;
 use muster_model::configuration::config_map::{self, flags};
 use muster_model::configuration::difference::{Component, Difference};
 use muster_model::configuration::encryption::FLAG;
+use muster_model::configuration::kubelet_overrides;
 use muster_model::configuration::{CHANGE_PATH, ConfigurationChange, DEFAULT_PATCHES, NodeConfiguration, Part};
 use serde_json::{Value, json};
 
@@ -145,6 +146,8 @@ impl Upgrade<'_> {
         self.check_volumes(&change)?;
         if scope == Scope::Kubelet {
             self.add_kubelet_flags(&mut change, &applied.kubelet, &input.node.kubelet).await?;
+            let next = |path| String::from_utf8_lossy(&change.read(self.host, path).unwrap_or_default()).into_owned();
+            self.check_overrides(&read_text(self.host, KUBELET_CONFIG), &next(KUBELET_CONFIG), &next(KUBELET_FLAGS))?;
         } else {
             Box::pin(self.plan_certificates(&mut change, &live, &next)).await?;
             Box::pin(self.ensure_new_images(&change)).await?;
@@ -272,6 +275,17 @@ impl Upgrade<'_> {
         change.write(KUBELET_FLAGS, 0o600, text.as_bytes());
         change.restarts_kubelet = true;
         Ok(())
+    }
+
+    /// Fails if a flag or another file keeps the kubelet from running with the change of its configuration from
+    /// `before` to `after`. `flags` is the content of `kubeadm-flags.env` after that change.
+    pub(super) fn check_overrides(&self, before: &str, after: &str, flags: &str) -> Result<(), JobResult> {
+        let overrides = configuration::kubelet_overrides::all(self.host, flags);
+        let Some(conflicts) = kubelet_overrides::conflicts(&overrides, &parse(before), &parse(after)) else {
+            return Ok(());
+        };
+        let message = format!("the kubelet would ignore its new settings: {conflicts}: {}", kubelet_overrides::FIX);
+        Err(failed(Cause::LocalChanges, message))
     }
 
     /// Fails if the update would discard manual edits (`dropped`), unless `--overwrite-drift` was

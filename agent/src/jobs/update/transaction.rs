@@ -16,13 +16,13 @@ use super::change::Change;
 use super::etcd::RollbackProof;
 use super::health::Restarted;
 use super::{Upgrade, encryption};
-use crate::host::content::sha256;
+use crate::host::content::{read_text, sha256};
 use crate::host::static_pods::ETCD;
 use crate::host::{EntryKind, Host};
 use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::transaction::{ChangedFile, Kind, TRANSACTION, Transaction};
 use crate::jobs::configuration::{BASELINE, Scope, render};
-use crate::jobs::kubeadm::change_detection::upgraded_ms;
+use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, KUBELET_FLAGS, upgraded_ms};
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
 
@@ -219,6 +219,12 @@ impl Upgrade<'_> {
             }
             outcome => outcome,
         };
+        if outcome.is_ok() && !self.is_upgrade() && transaction.files.contains_key(KUBELET_CONFIG) {
+            // The restart has also loaded any edit of the kubelet's unit.
+            let before = transaction.read_restored(self.host, KUBELET_CONFIG).unwrap_or_default();
+            let [after, flags] = [KUBELET_CONFIG, KUBELET_FLAGS].map(|path| read_text(self.host, path));
+            outcome = self.check_overrides(&String::from_utf8_lossy(&before), &after, &flags);
+        }
         if outcome.is_ok() && self.target.probe {
             let probe = self.deadline().interrupt_wait("a new Pod", Box::pin(self.await_new_pod()));
             outcome = Box::pin(self.watch_kubelet(probe)).await;

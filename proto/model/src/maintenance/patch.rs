@@ -37,6 +37,9 @@ pub struct PatchResult {
     pub packages: Vec<String>,
     /// Whether `prepare-patch` has downloaded anything that the machine must install.
     pub has_downloads: bool,
+    /// Whether `prepare-patch` has found requested updates of packages that the canary's versions lack.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_other_updates: bool,
     /// Whether the machine runs software that has been replaced.
     pub needs_reboot: bool,
     /// The release of the kernel that must run after that reboot. Empty if it is unknown.

@@ -123,7 +123,7 @@ impl Fleet {
             _ if problem.condition() == <&str>::from(ClusterCondition::CertificatesValid) => "certificates",
             Kind::ClusterUnhealthy | Kind::AddonNotReady | Kind::SnapshotOld | Kind::StalePki => "clusters",
             Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause => "clusters",
-            Kind::ConfigurationMismatch => "clusters",
+            Kind::ConfigurationMismatch | Kind::PatchFailed => "clusters",
             Kind::BackupOld | Kind::BackupFailed | Kind::BackupSettingsMismatch => "backups",
             _ => "servers",
         };

@@ -35,7 +35,9 @@ fn card(view: &View<'_>, problem: &Problem) -> Markup {
     let waiting = node.and_then(|id| view.node(id)).filter(|node| may_approve(node, view.role()));
     let only = waiting.filter(|_| problem.nodes.len() == 1);
     let link = match (problem.kind(), node) {
-        (Kind::MaintenanceStopped, _) => Some(parts::link("/operations", &[("cluster", &problem.subject)])),
+        (Kind::MaintenanceStopped | Kind::PatchFailed, _) => {
+            Some(parts::link("/operations", &[("cluster", &problem.subject)]))
+        }
         (_, Some(id)) => Some(format!("/machine/{id}")),
         _ => view.cluster(&problem.subject).map(|_| format!("/cluster/{}", problem.subject)),
     };

@@ -10,7 +10,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time},
 };
 use kube::{Client, ResourceExt as _};
-use muster_model::{claim::word, maintenance::drain::DrainOptions};
+use muster_model::{ca_rotation::mounted_credentials, claim::word, maintenance::drain::DrainOptions};
 use muster_state::record::Cluster;
 use tokio::time::sleep;
 
@@ -118,10 +118,15 @@ pub(super) async fn ca_published_ms(client: &Client, cluster: &Cluster) -> Resul
 }
 
 fn mounts_ca(pod: &Pod) -> bool {
+    // Its agent restarts a static Pod. An eviction would delete only the mirror Pod.
+    if pod.annotations().contains_key("kubernetes.io/config.mirror") {
+        return false;
+    }
     pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten()).any(|volume| {
         let mut sources = volume.projected.iter().flat_map(|it| it.sources.iter().flatten());
         volume.config_map.as_ref().is_some_and(|it| it.name == ROOT_CA)
             || sources.any(|source| source.config_map.as_ref().is_some_and(|it| it.name == ROOT_CA))
+            || volume.host_path.as_ref().is_some_and(|it| !mounted_credentials(&it.path).is_empty())
     })
 }
 

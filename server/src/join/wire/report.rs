@@ -42,10 +42,18 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
     })
 }
 
-fn patch(WirePatch { packages, has_downloads, needs_reboot, kernel }: WirePatch) -> Box<PatchResult> {
+fn patch(
+    WirePatch { packages, has_downloads, has_other_updates, needs_reboot, kernel }: WirePatch,
+) -> Box<PatchResult> {
     // The state machine fails the node for any invalid list, so the log needs only a short one.
     let packages = if Package::parse_all(&packages).is_some() { packages } else { vec![String::new()] };
-    Box::new(PatchResult { packages, has_downloads, needs_reboot, kernel: clip_to(&kernel, CLAIM_MAX) })
+    Box::new(PatchResult {
+        packages,
+        has_downloads,
+        has_other_updates,
+        needs_reboot,
+        kernel: clip_to(&kernel, CLAIM_MAX),
+    })
 }
 
 fn members(wire: EtcdMembers) -> Vec<EtcdMember> {

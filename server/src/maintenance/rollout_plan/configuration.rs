@@ -1,9 +1,11 @@
 //! Plans the steps of a rollout that change the cluster's configuration, and finds the manual
 //! changes (drift) that a rollout would discard.
 
+use muster_model::claim;
 use muster_model::configuration::{
     CONTROL_PLANE_FIELDS, Settings,
     difference::{Component, Difference, Kind, keep_lines},
+    kubelet_overrides,
 };
 use muster_state::record::Node;
 
@@ -150,6 +152,34 @@ pub(super) fn check_nodes_ahead(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
              configuration of {names}"
         ));
     }
+}
+
+/// Adds a blocker to `plan` for each node whose kubelet would ignore a changed setting. The agents check again,
+/// because only they can evaluate kubeadm patches.
+pub(super) fn check_kubelet_overrides(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
+    let Inputs { cluster, .. } = inputs;
+    let conflicts = |node: &&Node| {
+        let overrides = &node.preflight.as_ref().filter(|_| inputs.configures(node).kubelet)?.kubelet_overrides;
+        let before = kubelet_fields(&cluster.configuration.published.settings, &cluster.pool_of(node)?.name);
+        let after = kubelet_fields(&cluster.configuration.desired().settings, &cluster.target_pool(node)?.name);
+        Some((node.label(), kubelet_overrides::conflicts(overrides, &before, &after)?))
+    };
+    let mut all: Vec<(String, String)> = inputs.nodes.iter().filter_map(conflicts).collect();
+    all.sort();
+    let others = all.split_off(all.len().min(CHANGES_SHOWN));
+    let problem =
+        |names: &str| format!("the kubelet would ignore its new settings on {names}: {}", kubelet_overrides::FIX);
+    plan.blockers.extend(all.iter().map(|(name, conflicts)| claim::quote(&problem(name), conflicts)));
+    plan.blockers.extend(format_names(others.into_iter().map(|(name, _)| name)).map(|names| problem(&names)));
+}
+
+/// Returns the `KubeletConfiguration` fields that `settings` give the nodes of a pool.
+fn kubelet_fields(settings: &Settings, pool: &str) -> serde_json::Value {
+    let mut fields = settings.kubelet.clone();
+    if let Some(of_pool) = settings.pools.get(pool) {
+        json_patch::merge(&mut fields, of_pool);
+    }
+    fields
 }
 
 /// Adds a blocker to `plan` if the rollout would discard local changes, or a warning if the user

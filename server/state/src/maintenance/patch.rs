@@ -1,14 +1,14 @@
 //! OS updates as operations (docs/clusters/os-updates.md).
 //!
 //! A patch divides its nodes into groups that can install the same packages. In each group, the first node to
-//! download resolves the versions, and the others then download exactly those. Each node then installs them in a
-//! maintenance cycle.
+//! download resolves the versions, and the others then download exactly those. Nodes that need updates of further
+//! packages form another group. Each node then installs its downloads in a maintenance cycle.
 
 use muster_model::{
     JobArgument,
     artifact::ArtifactKind,
     claim,
-    enums::SoftwareSource,
+    enums::{OsUpdates, SoftwareSource},
     maintenance::{
         patch::{KERNEL_BOOT_FAILED, Patch, PatchResult},
         upgrade::Target,
@@ -20,7 +20,7 @@ use crate::{
     State, limits,
     message::{Message, msg},
     operation::Kind,
-    record::{Cluster, Group, Job, JobKind, Node, Operation, StoredArtifact},
+    record::{Cluster, Group, Job, JobKind, Node, Operation, Outcome, StoredArtifact},
 };
 
 /// Returns the argument that the record of a job of patch `operation` stores. It omits the packages and the files,
@@ -65,6 +65,24 @@ impl Node {
 impl State {
     pub(crate) fn pending_patch<'a>(&'a self, node: &'a Node) -> Option<&'a Operation> {
         self.pending_operations(node).find(|operation| operation.kind == Kind::Patch)
+    }
+
+    /// Returns the last automatic patch that has failed on `node`, with its error, unless a later patch has
+    /// succeeded there or its pool no longer has `osUpdates`.
+    pub fn failed_automatic_patch(&self, cluster: &Cluster, node: &Node) -> Option<(&Operation, &Message)> {
+        cluster.pool_of(node).filter(|pool| pool.os_updates != OsUpdates::None)?;
+        let patches = self.operations.get(&cluster.id)?.iter().filter(|operation| operation.kind == Kind::Patch);
+        for patch in patches.rev() {
+            match patch.targets.get(&node.id).and_then(|target| target.outcome.as_ref()) {
+                Some(Outcome::Succeeded(_)) => return None,
+                // A user withdraws a patch, for example with an uncordon or a restore.
+                Some(Outcome::Failed(why)) if patch.is_automatic && *why != msg::target_withdrawn() => {
+                    return Some((patch, why));
+                }
+                Some(Outcome::Failed(_) | Outcome::Cancelled(_) | Outcome::Aborted(_)) | None => {}
+            }
+        }
+        None
     }
 
     /// Returns the whole argument of `node`'s job `prepare-patch`.

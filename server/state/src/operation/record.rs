@@ -47,6 +47,9 @@ pub struct Group {
     pub input: upgrade::Target,
     /// The node whose job has completed the input for the others, as by resolving package versions.
     pub resolved_by: Option<NodeId>,
+    /// The index of the group that takes the targets for which that input is incomplete.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub successor: Option<usize>,
 }
 
 /// One step of an operation on a node.

@@ -1,5 +1,7 @@
 //! Tests of OS updates.
 
+use std::collections::BTreeSet;
+
 use muster_model::{
     enums::{OsUpdates, SoftwareSource},
     maintenance::{
@@ -76,6 +78,48 @@ fn node_that_resolves_after_another_downloads_that_ones_versions() {
     fleet.end(late, downloaded("libc6:amd64=2.41-3"));
     let (job, request) = fleet.downloads().remove(0);
     assert_eq!((job.node, request.packages), (id(4), vec![LIBC.to_owned()]));
+}
+
+#[test]
+fn nodes_with_updates_that_the_canary_lacks_get_a_canary_of_their_own() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(patch(&[1, 2, 3]));
+    let (job, _) = fleet.downloads().remove(0);
+    fleet.end(&job, result(PatchResult::default()));
+    for (job, _) in fleet.downloads() {
+        fleet.end(&job, result(PatchResult { has_other_updates: true, ..PatchResult::default() }));
+    }
+    let [(job, request)] = &fleet.downloads()[..] else { panic!("only one of them resolves") };
+    assert!(request.canary);
+    fleet.end(job, downloaded(LIBC));
+    let (job, request) = fleet.downloads().remove(0);
+    assert_eq!((request.canary, request.packages), (false, vec![LIBC.to_owned()]));
+    fleet.end(&job, downloaded(LIBC));
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::Patch).into_iter().collect::<BTreeSet<_>>(), [id(2), id(3)].into());
+}
+
+#[test]
+fn failure_of_an_automatic_patch_is_reported_until_a_patch_of_that_node_succeeds() {
+    let failure = |fleet: &Fleet| {
+        let node = &fleet.world.state.nodes[&id(4)];
+        let cluster = &fleet.world.state.clusters[&node.placement().unwrap().cluster];
+        fleet.world.state.failed_automatic_patch(cluster, node).map(|(_, why)| why.to_string()).unwrap_or_default()
+    };
+    let mut fleet = Fleet::new();
+    fleet.configure(|spec| spec.pools[1].os_updates = OsUpdates::Security);
+    fleet.advance();
+    for _ in 0..2 {
+        let (job, _) = fleet.downloads().remove(0);
+        fleet.end(&job, failed("the repository is gone"));
+    }
+    for outcome in [failed("another error"), result(PatchResult::default())] {
+        assert!(failure(&fleet).contains("the repository is gone"), "{}", failure(&fleet));
+        fleet.world.done(patch(&[4]));
+        let (job, _) = fleet.downloads().remove(0);
+        fleet.end(&job, outcome);
+    }
+    assert_eq!(failure(&fleet), "");
 }
 
 #[test]

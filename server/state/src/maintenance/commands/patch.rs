@@ -17,8 +17,24 @@ use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
     message::msg,
     operation::Kind,
-    record::{Job, JobState, OperationStep, Outcome, StepProgress},
+    record::{Group, Job, JobState, Operation, OperationStep, Outcome, StepProgress},
 };
+
+impl Operation {
+    /// Makes node `id` download again, in a group that has a canary and versions of its own.
+    fn move_to_successor(&mut self, id: &NodeId) -> Option<()> {
+        let (target, next) = (self.targets.get_mut(id)?, self.groups.len());
+        let group = self.groups.get_mut(target.group)?;
+        let mut input = group.input.clone();
+        input.patch.as_mut()?.packages.clear();
+        target.group = *group.successor.get_or_insert(next);
+        target.progress = StepProgress::Queued;
+        if target.group == next {
+            self.groups.push(Group { input, ..Group::default() });
+        }
+        Some(())
+    }
+}
 
 impl State {
     /// Records the end of a `prepare-patch` job. A node that has nothing to install is done.
@@ -36,6 +52,8 @@ impl State {
         }
         if Package::parse_all(&result.packages).is_none() {
             target.outcome = Some(Outcome::Failed(msg::patch_packages_invalid()));
+        } else if result.has_other_updates && !request.canary {
+            operation.move_to_successor(&job.node)?;
         } else {
             if request.canary {
                 group.resolved_by = Some(job.node.clone());

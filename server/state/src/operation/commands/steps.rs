@@ -137,7 +137,7 @@ impl State {
                 let Some(node) = self.nodes.get(id) else { continue };
                 let (key, input) = describe(self, cluster, node);
                 target.group = *indexes.entry(key).or_insert_with(|| {
-                    operation.groups.push(Group { input, resolved_by: None });
+                    operation.groups.push(Group { input, ..Group::default() });
                     operation.groups.len() - 1
                 });
             }

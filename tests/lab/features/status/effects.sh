@@ -1,0 +1,146 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2034,SC2016 # standing.sh reads the variables, and jq expands its own
+# Checks that a command succeeds, and `muster status` finds no problem, only if the cluster shows the effect. Run it with standing.sh.
+#
+#   stale-lists      A pool's patch reaches a worker with old package lists, although the other worker has the update already.
+#   automatic-patch  The status quotes the error of an automatic patch, until its command has installed the update.
+#   mirror           A mirror that would break pulls stops at the first node.
+#   overrides        A kubelet setting that a flag, another file or an edited unit overrides is refused or rolled back.
+#   resolver         The status names a resolver file that a node lacks.
+#   kubelet-client   An API server whose kubelet client certificate has no group, as newer kubeadm issues it, still serves logs.
+#   static-pod       A static Pod that mounts admin.conf gets the renewed one.
+STANDING_CLUSTER=small
+SECTIONS=(stale-lists automatic-patch mirror overrides resolver kubelet-client static-pod)
+# shellcheck source=tests/lab/apt-helpers.sh
+. "$HERE/apt-helpers.sh"
+
+on() { node exec "$1" sh -ec "$2"; } # NODE COMMANDS
+status_matches() { { muster status || true; } | grep -E -- "$1" >/dev/null; } # PATTERN
+# Runs a server until the section ends.
+during_section() { background "$@" >>"$WORK/effects.log" 2>&1; trap 'kill "${BACKGROUND[-1]}"' EXIT; } # COMMAND…
+
+# Installs version 1 of a package on the workers, and then publishes version 2 as a security update.
+publish_update() { # PACKAGE
+  local name
+  [ -e "$WORK/lab.asc" ] || create_apt_key
+  deb_package lab "$1" 1; publish lab; publish lab-security
+  APT_URL=http://192.0.2.1:8001
+  during_section python3 -m http.server --bind 192.0.2.1 --directory "$WORK/repository" 8001
+  for name in n2 n3; do
+    use_suites "$name" lab lab-security
+    retry 30 on "$name" "apt-get update && apt-get install --yes $1"
+  done
+  deb_package lab-security "$1" 2; publish lab-security
+}
+
+test_stale-lists() {
+  publish_update lab-fix
+  check_succeeds "one worker is patched" muster node patch n2 --security --yes --timeout 4m
+  check_succeeds "the pool is patched" muster node patch --pool worker --security --yes --timeout 4m
+  check "both workers have the update" "$(installed n2 lab-fix) $(installed n3 lab-fix)" "2 2"
+}
+
+test_automatic-patch() {
+  local name command
+  publish_update lab-late
+  for name in n2 n3; do on "$name" "echo 'deb $APT_URL retired main' >/etc/apt/sources.list.d/retired.list"; done
+  edit_spec 'pool("worker"; .osUpdates = "security")'
+  apply_file --yes
+  require 120 "the status names the failure" status_matches 'automatic patch of lab has failed on n[23] and 1 more'
+  check_succeeds "and the repository" status_matches retired
+  read -ra command < <({ muster status -o json || true; } | jq -r '.verdict.problems[] | select(.kind == "PatchFailed").fix[-1].commands[0]')
+  for name in n2 n3; do on "$name" 'rm /etc/apt/sources.list.d/retired.list'; done
+  check_succeeds "its command succeeds" "${command[@]}" --yes --timeout 4m
+  check "both workers have the update" "$(installed n2 lab-late) $(installed n3 lab-late)" "2 2"
+  check_succeeds "the problem is gone" wait_until_healthy 60
+  revert_file
+  apply_file --yes
+}
+
+pull() { # NODE IMAGE
+  local name=pull-$RANDOM
+  kubectl run "$name" --image "$2" --image-pull-policy Always --restart Never --overrides "{\"spec\":{\"nodeName\":\"$1\"}}" --command -- sh -c :
+  kubectl wait "pod/$name" --for 'jsonpath={.status.phase}=Succeeded' --timeout 30s && kubectl delete pod "$name"
+}
+
+test_mirror() {
+  local name image
+  image=$(tools_image)
+  during_section "$HERE/features/status/mirror.py"
+  for name in n2 n3; do
+    on "$name" "printf '[plugins.\"io.containerd.grpc.v1.cri\".registry]\nconfig_path = \"/etc/containerd/certs.d\"\n' >>/etc/containerd/config.toml
+      systemctl restart containerd"
+    retry 30 pull "$name" "$image"
+  done
+  use_mirror() { # URL
+    edit_spec 'pool("worker"; .host.registries = [{ name: $name, mirrors: [$url] }])' --arg name "${image%%/*}" --arg url "$1"
+    apply_file --yes --wait --timeout 4m
+  }
+  check_fails "a project's URL without /v2/ is refused" use_mirror http://192.0.2.1:8002/hub
+  check_output "is not a registry's API; that of a project is at http://192.0.2.1:8002/v2/hub"
+  check_fails "a mirror that breaks a real pull is refused" use_mirror http://192.0.2.1:8002/v2/stale
+  check_output 'containerd no longer pulls .*@sha256:' 'has its previous settings'
+  for name in n2 n3; do check_succeeds "$name still pulls" pull "$name" "$image"; done
+  check_succeeds "a mirror that lacks the image is accepted" use_mirror http://192.0.2.1:8002/v2/stale/muster
+  check "after a real pull" "$(count 'containerd pulls' muster logs n3)" 1
+  revert_file
+  roll_out
+}
+
+test_overrides() {
+  local name unit=/etc/systemd/system/kubelet.service.d/99-lab.conf
+  on n2 'echo KUBELET_EXTRA_ARGS=--max-pods=120 >/etc/default/kubelet; systemctl restart kubelet'
+  on n3 'cp /var/lib/kubelet/config.yaml /etc/kubernetes/kubelet-config.yaml
+    echo KUBELET_EXTRA_ARGS=--config=/etc/kubernetes/kubelet-config.yaml >/etc/default/kubelet; systemctl restart kubelet'
+  edit_spec 'pool("worker"; .kubelet.maxPods = 200)'
+  refused_nodes() { { apply_file --dry-run 2>&1 || true; } | grep -oP 'would ignore its new settings on \K\w+' | sort -u | xargs; }
+  check_eventually 60 "the plan names both workers" "n2 n3" refused_nodes
+  check_fails "the change is refused" apply_file --yes --wait
+  check_output 'n2.*maxPods is overridden by --max-pods in /etc/default/kubelet' 'n3.*--config=/etc/kubernetes/kubelet-config.yaml'
+  for name in n2 n3; do on "$name" 'echo >/etc/default/kubelet; systemctl restart kubelet'; done
+  check_eventually 20 "the plan names none once the overrides are gone" "" refused_nodes
+
+  on n2 "mkdir -p ${unit%/*}; systemctl cat kubelet | grep ^ExecStart= | tail -n 1 | sed 's/.*/[Service]\\nExecStart=\\n& --max-pods=130/' >/root/unit
+    mv /root/unit $unit"
+  check_fails "an override that only the restart loads stops the rollout" apply_file --yes --wait --timeout 4m
+  check_output 'maxPods is overridden by --max-pods on its command line' 'previous files were restored'
+  on n2 "rm $unit; systemctl daemon-reload; systemctl restart kubelet"
+  muster node retry n2
+  wait_until_ready
+  for name in n2 n3; do check_eventually 30 "the kubelet of $name runs with the new value" 200 kubelet_setting "$name" maxPods; done
+}
+
+test_resolver() {
+  on n3 'cp /var/lib/kubelet/config.yaml /root/config.yaml
+    sed -i /^resolvConf:/d /var/lib/kubelet/config.yaml
+    echo "resolvConf: /run/systemd/resolve/resolv.conf" >>/var/lib/kubelet/config.yaml; systemctl restart kubelet'
+  require 60 "the status names the file" status_matches 'resolvConf is /run/systemd/resolve/resolv.conf, which this machine lacks'
+  on n3 'cp /root/config.yaml /var/lib/kubelet/config.yaml; systemctl restart kubelet'
+}
+
+test_kubelet-client() {
+  on n1 'cd /etc/kubernetes/pki
+    openssl req -new -key apiserver-kubelet-client.key -subj /CN=kube-apiserver-kubelet-client -addext extendedKeyUsage=clientAuth |
+      openssl x509 -req -CA ca.crt -CAkey ca.key -days 365 -copy_extensions copy -out apiserver-kubelet-client.crt
+    pkill -KILL -x kube-apiserver'
+  read_log() { kubectl -n kube-system logs etcd-n1 --tail 1; }
+  require 180 "kubectl logs works" read_log
+  kubectl delete clusterrolebinding kubeadm:apiserver-kubelet-client
+  require 120 "Muster creates a deleted binding again" kubectl get clusterrolebinding kubeadm:apiserver-kubelet-client
+}
+
+test_static-pod() {
+  jq -n --arg image "$(tools_image)" '{ apiVersion: "v1", kind: "Pod", metadata: { name: "holder", namespace: "kube-system" }, spec: {
+    hostNetwork: true, terminationGracePeriodSeconds: 1, volumes: [{ name: "file", hostPath: { path: "/etc/kubernetes/admin.conf" } }],
+    containers: [{ name: "holder", $image, volumeMounts: [{ name: "file", mountPath: "/admin.conf" }],
+      command: ["sh", "-c", "trap exit TERM; sha256sum </admin.conf; sleep 3600 & wait"] }] } }' |
+    on n1 'cat >/root/pod; mv /root/pod /etc/kubernetes/manifests/holder.yaml'
+  loaded() { kubectl -n kube-system logs holder-n1; }
+  current() { on n1 'sha256sum </etc/kubernetes/admin.conf'; }
+  local before; before=$(current)
+  check_eventually 60 "the Pod has loaded admin.conf" "$before" loaded
+  check_succeeds "the certificates are renewed" muster cluster renew lab --timeout 4m
+  check "admin.conf was replaced" "$([ "$(current)" != "$before" ] && echo yes)" yes
+  check_eventually 30 "the Pod has loaded the new one" "$(current)" loaded
+  on n1 'rm /etc/kubernetes/manifests/holder.yaml'
+}
