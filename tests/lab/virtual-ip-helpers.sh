@@ -3,6 +3,13 @@
 
 # Prints the running machines that have an address, such as "n2". Prints an empty line if none has it.
 holders() { # ADDRESS
+  local previous current
+  current=$(read_holders "$1")
+  # The machines are read in turn, so a single pass can find a moving address on two that never had it together.
+  until [ "$current" = "${previous-unread}" ]; do previous=$current current=$(read_holders "$1"); done
+  echo "$current"
+}
+read_holders() { # ADDRESS
   local namespace found=()
   for namespace in /run/netns/muster-lab-[ns][1-9]; do
     [ -z "$(ip -n "${namespace##*/}" -oneline address show to "$1" 2>/dev/null)" ] || found+=("${namespace##*-}")
