@@ -8,6 +8,7 @@ mod placeholder;
 mod uuid;
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -278,6 +279,11 @@ impl Finding {
 }
 
 impl Facts {
+    /// Returns the reported addresses that are valid, in their order.
+    pub fn ip_addresses(&self) -> impl Iterator<Item = IpAddr> + '_ {
+        self.addresses.iter().filter_map(|address| address.parse().ok())
+    }
+
     /// Validates the hardware facts sent by an agent and normalises them. For example, the UUID,
     /// host name and MAC addresses are converted to lower case.
     ///

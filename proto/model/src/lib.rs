@@ -401,6 +401,13 @@ impl ClusterSpec {
         self.named_nodes().find(|(_, node)| node.name == *name)
     }
 
+    /// Returns the comma-separated Service subnets, or kubeadm's default (`DefaultServicesSubnet`) if none are set.
+    #[must_use]
+    pub fn service_subnets(&self) -> &str {
+        let own = Some(self.kubernetes.service_subnet.as_str()).filter(|it| !it.is_empty());
+        self.kubeadm.cluster["networking"]["serviceSubnet"].as_str().or(own).unwrap_or("10.96.0.0/12")
+    }
+
     /// Indexes the declared nodes, for callers that look up many.
     #[must_use]
     pub fn nodes_by_name(&self) -> NamedNodes<'_> {

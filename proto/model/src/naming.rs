@@ -7,6 +7,8 @@
 
 use std::net::IpAddr;
 
+use ipnet::IpNet;
+
 use crate::{ClusterSpec, Facts, NodeName, names::check_subdomain};
 
 /// The pattern that names a node after the machine's host name.
@@ -167,6 +169,13 @@ impl ClusterSpec {
         let more = self.kubeadm.cluster["apiServer"]["certSANs"].as_array().into_iter().flatten();
         let mut all = more.filter_map(serde_json::Value::as_str).chain([self.endpoint_host()]);
         host_label(name.as_str()) == "kubernetes" || all.any(|host| Self::is_name_of(host, name))
+    }
+
+    /// Checks whether `address` is in a Service subnet, as the address at which Pods reach the API server is.
+    #[must_use]
+    pub fn is_service_address(&self, address: IpAddr) -> bool {
+        let mut subnets = self.service_subnets().split(',').filter_map(|subnet| subnet.trim().parse::<IpNet>().ok());
+        subnets.any(|subnet| subnet.contains(&address))
     }
 
     /// Returns whether the node name `name` is `host` or its first label.

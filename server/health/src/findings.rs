@@ -16,7 +16,7 @@ use super::{FleetView, Kind, Problem, Severity, maintenance, show, truncated_lis
 
 /// The checks whose failure breaks a joined node now, each with a description and its effect. Others
 /// are notices.
-const BREAKING: [(&[&str], &str, &str); 15] = [
+const BREAKING: [(&[&str], &str, &str); 16] = [
     (&["CniBinaries", "CniDirectory"], "the container runtime does not find the CNI binaries", NO_NETWORK),
     (&["CniLeftovers"], "an older CNI configuration hides the current one", NO_NETWORK),
     (&["CniConfiguration"], "the CNI configuration is invalid", NO_NETWORK),
@@ -27,6 +27,7 @@ const BREAKING: [(&[&str], &str, &str); 15] = [
     (&["CgroupDriver"], "the kubelet and the container runtime use different cgroup drivers", NO_PODS),
     (&[DISK_DEGRADED], "a RAID array lacks a disk", "another disk failure may stop the machine and lose its data"),
     (&["ResolverFile"], "the kubelet's resolver file is missing", NO_PODS),
+    (&["ServingCertificate"], "the kubelet has no serving certificate", "`kubectl logs` and `exec` fail for its Pods"),
     (&["ReadOnly"], "a file system is read-only", NO_PODS),
     (
         &["KubeletTooNew"],

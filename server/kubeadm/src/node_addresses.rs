@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use muster_model::{ClusterSpec, Pool, check::Faults};
 
-use crate::subnets::{parse, pod_subnets, service_subnets};
+use crate::subnets::{parse, pod_subnets};
 
 /// The maximum length of a pool's `nodeSubnets`. One broader subnet can stand for many.
 const SUBNETS_MAX: usize = 64;
@@ -47,7 +47,7 @@ impl AddressSelector {
     /// Reads the networks of `spec`.
     #[must_use]
     pub fn new(spec: &ClusterSpec) -> Self {
-        let internal = [parse(service_subnets(spec)), pod_subnets(spec)].concat();
+        let internal = [parse(spec.service_subnets()), pod_subnets(spec)].concat();
         let mut families: Vec<Family> = internal.iter().map(|subnet| Family::of(subnet.addr())).collect();
         families.dedup();
         families.truncate(2);

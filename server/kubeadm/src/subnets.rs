@@ -9,8 +9,6 @@ use muster_model::{ClusterSpec, KubeadmFields, check::Faults, names::check_subne
 
 use crate::flags::{CONTROLLER_MANAGER, Flags};
 
-/// The default Service subnet (kubeadm's `DefaultServicesSubnet`).
-const DEFAULT_SERVICE_SUBNET: &str = "10.96.0.0/12";
 /// The default Pod subnet of a new cluster. kubeadm has no default, so Muster uses Flannel's.
 const DEFAULT_POD_SUBNET: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
 /// The minimum number of host bits in a Service subnet. kubeadm requires at least 10 addresses.
@@ -82,13 +80,6 @@ pub(crate) fn node_cidr_masks(spec: &ClusterSpec) -> Vec<(IpNet, u8)> {
     if allocates_node_cidrs(spec) { pod_subnets(spec).into_iter().map(with_mask).collect() } else { Vec::new() }
 }
 
-/// Returns the comma-separated Service subnets, or kubeadm's default if none are set.
-#[must_use]
-pub fn service_subnets(spec: &ClusterSpec) -> &str {
-    let [_, services] = configured_subnets(spec);
-    services.map_or(DEFAULT_SERVICE_SUBNET, |(_, text)| text)
-}
-
 /// Sets the Pod subnet to the default if the spec has none. Leaves it unset if the Service subnet
 /// is IPv6 or dual-stack, if the default would overlap other addresses in the spec, or if the
 /// default is too small for the cluster.
@@ -101,7 +92,7 @@ pub fn apply_default_pod_subnet(spec: &mut ClusterSpec) {
     if configured_subnets(spec)[0].is_some()
         || is_set_elsewhere
         || is_used
-        || !service_subnets(spec).parse().is_ok_and(is_apart)
+        || !spec.service_subnets().parse().is_ok_and(is_apart)
     {
         return;
     }
@@ -285,10 +276,7 @@ mod tests {
         );
         assert!(error_text(good, networking("10.1.0.0")).contains("is not a subnet"));
         let spec = ClusterSpec::from_json(r#"{"name":"p","kubernetes":{"serviceSubnet":"fd00::/108"}}"#).unwrap();
-        assert_eq!(
-            (service_subnets(&spec), service_subnets(&ClusterSpec::default())),
-            ("fd00::/108", DEFAULT_SERVICE_SUBNET)
-        );
+        assert_eq!((spec.service_subnets(), ClusterSpec::default().service_subnets()), ("fd00::/108", "10.96.0.0/12"));
     }
 
     #[test]

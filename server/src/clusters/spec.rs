@@ -13,6 +13,7 @@ use muster_model::{claim::word, enums::SoftwareSource};
 use muster_secrets::pki::file;
 use muster_state::{
     ClusterId, State,
+    csr::CsrDecision,
     record::{Cluster, ClusterSpec, Discovery, Node, Pool},
 };
 
@@ -83,8 +84,35 @@ pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>)
     }));
     warnings.extend(subnets::node_cidr_shortage(spec, own().count()));
     warnings.extend(topology_warnings(spec, own()));
+    warnings.extend(id.and_then(|id| serving_certificate_warning(state, state.clusters.get(id)?, spec)));
     warnings.extend(cross_field_validation::address_overlap_warning(spec, machines.chain(servers)));
     warnings
+}
+
+/// Returns a warning that names each node whose kubelet would get no serving certificate, with the `address` to add.
+fn serving_certificate_warning(state: &State, cluster: &Cluster, spec: &ClusterSpec) -> Option<String> {
+    let requests_certificate = |pool: &Pool| {
+        [&pool.kubelet, &spec.kubeadm.kubelet].iter().find_map(|it| it["serverTLSBootstrap"].as_bool()) == Some(true)
+    };
+    if !spec.csr_approval().is_handled_by_muster() || !spec.pools.iter().any(requests_certificate) {
+        return None;
+    }
+    let (known, selector) = (state.serving_addresses(cluster, spec), AddressSelector::new(spec));
+    let named = spec.nodes_by_name();
+    let missing_address = |node: &Node| {
+        let place = node.placement().filter(|_| !node.has_left())?;
+        let pool = spec.pool(&place.pool).filter(|pool| requests_certificate(pool))?;
+        let is_declared = named.get(&place.name).is_some_and(|(_, entry)| !entry.address.is_empty());
+        let addresses = selector.select(pool, &node.facts.addresses).ok().filter(|_| !is_declared)?;
+        let is_approved = addresses.iter().all(|address| known.judge(place, *address) == CsrDecision::Approve);
+        let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
+        (!is_approved).then(|| format!("{} (address: {})", place.name, addresses.join(",")))
+    };
+    let names = format_names(state.nodes_of(&cluster.id).filter_map(missing_address))?;
+    Some(format!(
+        "with serverTLSBootstrap, `kubectl logs` and `exec` fail on nodes whose serving certificate Muster cannot \
+         approve; list these in the cluster file with their address: {names}"
+    ))
 }
 
 /// Returns warnings about the `nodes` that lack the label of the `maintenanceDomain`, or an address for

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use muster_kubeadm::{cluster_spec::kubelet_fields, config::flag, host_files, subnets, version::KubernetesVersion};
+use muster_kubeadm::{cluster_spec::kubelet_fields, config::flag, host_files, version::KubernetesVersion};
 use muster_model::configuration::{LocalSettings, Settings};
 use muster_model::drift::Addon;
 use muster_model::enums::SoftwareSource;
@@ -88,7 +88,7 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
     let mut required = Requirements {
         role: Some(placement.role),
         kubernetes_version: spec.kubernetes.version.clone(),
-        service_subnet: subnets::service_subnets(spec).to_owned(),
+        service_subnet: spec.service_subnets().to_owned(),
         cri_socket: text(&registration["criSocket"]).unwrap_or_default().trim_start_matches("unix://").to_owned(),
         ignored: list(&registration["ignorePreflightErrors"]).filter_map(text).collect(),
         kubelet_flags: flags.collect(),

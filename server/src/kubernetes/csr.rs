@@ -16,7 +16,7 @@ use k8s_openapi::{
 };
 use kube::{Api, Client, ResourceExt as _, api::PostParams};
 use muster_state::{
-    ClusterId,
+    ClusterId, NodeName,
     command::DecideCsr,
     csr::{CsrClaim, CsrDecision, NextAction},
     limits,
@@ -58,6 +58,7 @@ pub(crate) async fn watch(
     let mut requests = Requests { api: &api, nodes: &nodes, store, cluster, waiting, held, token_deleted_at };
     let mut ticks = tokio::time::interval(HELD_POLL_INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let (mut changes, mut declared) = (store.watch_cluster_record(cluster), declared_addresses(store, cluster));
     loop {
         tokio::select! {
             event = watcher.next() => match event? {
@@ -70,8 +71,24 @@ pub(crate) async fn watch(
                 Event::InitApply(_) | Event::InitDone => {}
             },
             _ = ticks.tick(), if !requests.held.is_empty() => requests.check_held().await?,
+            // A kubelet repeats its request only after 15 minutes.
+            Ok(()) = changes.changed(), if !requests.waiting.is_empty() => {
+                let now = declared_addresses(store, cluster);
+                if std::mem::replace(&mut declared, now) != declared {
+                    requests.waiting.clear();
+                    requests.settle_all(Watcher::new(api.clone().into_client()).list().await?).await?;
+                }
+            }
         }
     }
+}
+
+/// Returns each node that the cluster file lists, with its `address`.
+fn declared_addresses(store: &StateStore, cluster: &ClusterId) -> Vec<(NodeName, String)> {
+    store.read(|state| {
+        let nodes = state.clusters.get(cluster).into_iter().flat_map(|it| it.spec.named_nodes());
+        nodes.map(|(_, node)| (node.name.clone(), node.address.clone())).collect()
+    })
 }
 
 struct Requests<'a> {

@@ -8,6 +8,7 @@
 pub(crate) mod commands;
 mod judge;
 pub(crate) mod messages;
+mod serving_addresses;
 mod strict;
 
 use std::collections::BTreeSet;
@@ -20,6 +21,7 @@ use crate::{
     record::{Hold, Role},
 };
 
+pub use serving_addresses::ServingAddresses;
 pub use strict::NextAction;
 
 /// The signer of kubelet client certificates.

@@ -1,14 +1,17 @@
 //! Tests of CSRs from joined kubelets: client certificate renewals and serving certificates.
 
 use muster_state::{
-    command::{ApproveNode, LockNode, MintBootstrapToken, RemoveNode},
+    NodeId,
+    command::{ApproveNode, Enrol, LockNode, MintBootstrapToken, RemoveNode},
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, SERVING_SIGNER},
+    facts::Facts,
     record::{Purpose, Role},
+    testing::mk_hello,
 };
 
 use crate::{
     linking::{attacks, decide_csr, is_denied, mk_joining, node_name, set},
-    world::{HOUR_MS, name, secret},
+    world::{HOUR_MS, World, enrol, facts, name, secret},
 };
 
 /// Returns the renewal CSR that the kubelet of node `user` submits for node `subject`.
@@ -105,6 +108,61 @@ fn serving_csr_may_contain_only_the_name_and_declared_address_of_its_node() {
         decide_csr(&mut world, &format!("again-{uid}"), &claim(&["w-listed"], &[]));
     }
     assert!(world.state.nodes.values().all(|node| node.requests.len() <= 4));
+}
+
+/// Returns the facts of a machine that reports `addresses`.
+fn facts_with(machine: u8, addresses: &[&str]) -> Facts {
+    Facts { addresses: addresses.iter().map(|it| (*it).to_owned()).collect(), ..facts(machine) }
+}
+
+/// Approves a machine that reports `addresses` as the node `NAME` of `pool`.
+fn approve_with(world: &mut World, machine: u8, (pool, node_name): (&str, &str), addresses: &[&str]) -> NodeId {
+    let node = world.done(Enrol { facts: facts_with(machine, addresses), ..enrol(machine, None) }).node;
+    world.done(ApproveNode { pool: Some(pool.into()), name: Some(name(node_name)), ..world.approval(&node) });
+    node
+}
+
+/// Returns the decision on the serving CSR of the node `own` for one address.
+fn judge_address(world: &World, own: &str, address: &str) -> CsrDecision {
+    let usages = set(&["digital signature", "server auth"]);
+    let mut serving = CsrClaim { signer: SERVING_SIGNER.into(), usages, ..claim(own, own) };
+    serving.content.as_mut().unwrap().addresses = vec![address.to_owned()];
+    world.state.judge_csr(&"c1".into(), "uid", &serving)
+}
+
+#[test]
+fn serving_csr_may_contain_an_address_that_only_its_node_has_had_since_its_approval() {
+    let mut world = World::with_approval();
+    let first = approve_with(&mut world, 4, ("workers", "a"), &["192.0.2.4", "2001:db8::4", "172.17.0.1"]);
+    let second = approve_with(&mut world, 5, ("workers", "b"), &["192.0.2.5", "172.17.0.1"]);
+    let waits = |world: &World, own, address| matches!(judge_address(world, own, address), CsrDecision::Wait(_));
+    for address in ["192.0.2.4", "2001:db8::4"] {
+        assert_eq!(judge_address(&world, "a", address), CsrDecision::Approve);
+    }
+    assert!(waits(&world, "a", "172.17.0.1") && waits(&world, "a", "192.0.2.5"));
+
+    world.done(mk_hello(&first, facts_with(4, &["192.0.2.4", "192.0.2.99"]), None));
+    assert!(waits(&world, "a", "192.0.2.99"), "it was reported after the approval");
+    world.done(mk_hello(&second, facts_with(5, &["192.0.2.4"]), None));
+    assert!(waits(&world, "a", "192.0.2.4") && waits(&world, "b", "192.0.2.4"), "both may have it");
+}
+
+#[test]
+fn only_the_control_plane_that_had_an_address_of_the_api_server_gets_a_serving_certificate_for_it() {
+    let mut world = World::with_approval();
+    let spec = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().spec;
+    spec.kubernetes.endpoint = "192.0.2.1:6443".into();
+    spec.kubeadm.cluster = serde_json::json!({ "apiServer": { "certSANs": ["198.51.100.1"] } });
+    approve_with(&mut world, 1, ("control", "first"), &["192.0.2.1"]);
+    approve_with(&mut world, 2, ("control", "second"), &["192.0.2.2"]);
+    assert_eq!(judge_address(&world, "first", "192.0.2.1"), CsrDecision::Approve);
+    assert!(is_denied(&judge_address(&world, "second", "192.0.2.1")));
+
+    let claimed = ["192.0.2.1", "::ffff:192.0.2.1", "198.51.100.1", "192.0.2.2", "10.96.0.1", "127.0.0.1", "::1"];
+    approve_with(&mut world, 4, ("workers", "a"), &claimed);
+    for address in claimed {
+        assert_ne!(judge_address(&world, "a", address), CsrDecision::Approve, "{address}");
+    }
 }
 
 #[test]

@@ -21,7 +21,7 @@ use super::Kubeadm;
 use super::call::{self, CallOutcome};
 use super::cause::Diagnosis;
 use super::certificates::{CertificateInfo, has_signed, is_signed_by};
-use super::change_detection::KUBELET_CONFIG;
+use super::change_detection::{KUBELET_CONFIG, kubelet_flag};
 use super::scrub::Scrubber;
 use crate::host::Host;
 use crate::host::content::read_text;
@@ -38,6 +38,12 @@ pub(crate) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem
 
 /// The self-signed serving certificate and key that the kubelet generates at its first start.
 pub(crate) const SERVING: [&str; 2] = ["/var/lib/kubelet/pki/kubelet.crt", "/var/lib/kubelet/pki/kubelet.key"];
+
+/// The serving certificate that a kubelet with `serverTLSBootstrap` gets from the cluster, in its certificate directory
+/// (client-go util/certificate/certificate_store.go).
+const REQUESTED_SERVING: &str = "kubelet-server-current.pem";
+/// The time in which a kubelet's request for a serving certificate should be approved and signed.
+pub(crate) const SERVING_TIMEOUT: Duration = Duration::from_secs(90);
 
 const KUBECONFIG: &str = "/etc/kubernetes/kubelet.conf";
 const CA_FILE: &str = "/etc/kubernetes/pki/ca.crt";
@@ -145,6 +151,29 @@ pub(crate) fn is_in_use(host: &dyn Host) -> bool {
 /// certificate.
 pub(crate) fn expired(host: &dyn Host) -> Option<CertificateInfo> {
     CertificateInfo::from_pem(&Zeroizing::new(host.read(CURRENT).ok()?)).filter(|it| it.ends_ms <= host.unix_ms())
+}
+
+/// Checks whether the kubelet configuration `config` has the kubelet request its serving certificate.
+pub(crate) fn requests_serving_certificate(config: &str) -> bool {
+    serde_saphyr::from_str::<serde_json::Value>(config).is_ok_and(|it| it["serverTLSBootstrap"] == true)
+}
+
+/// Returns for how long the kubelet has waited for a valid serving certificate, or `None` if it has one or
+/// requests none. Such a kubelet fails every TLS handshake, although its Node is Ready.
+pub(crate) fn time_without_serving_certificate(host: &dyn Host) -> Option<Duration> {
+    let config = read_text(host, KUBELET_CONFIG);
+    let is_requested = kubelet_flag(host, "--rotate-server-certificates")
+        .map_or_else(|| requests_serving_certificate(&config), |value| value != "false");
+    // The kubelet serves this file until it gets a certificate.
+    let has_own_file = config.contains("tlsCertFile") || kubelet_flag(host, "--tls-cert-file").is_some();
+    let directory = kubelet_flag(host, "--cert-dir").unwrap_or_else(|| DIRECTORY.to_owned());
+    let current = CertificateInfo::from_pem(read_text(host, &format!("{directory}/{REQUESTED_SERVING}")).as_bytes());
+    if !is_requested || has_own_file || current.is_some_and(|it| it.ends_ms > host.unix_ms()) {
+        return None;
+    }
+    // A CA rotation deletes the certificate, which changes the directory.
+    let changed_ms = host.written_ms(KUBELET_CONFIG).max(host.written_ms(&directory));
+    Some(Duration::from_millis(host.unix_ms().saturating_sub(changed_ms)))
 }
 
 /// Turns [`CURRENT`] into a symlink if it is a regular file. The kubelet can rotate its client

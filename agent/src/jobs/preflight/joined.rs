@@ -27,6 +27,7 @@ pub(super) async fn findings(host: &dyn Host, joined_with: &Requirements, report
     checks.kubelet();
     checks.storage();
     checks.raid_arrays();
+    checks.serving_certificate();
     checks.resolver_file();
     checks.name_servers();
     checks.proxies();
@@ -93,6 +94,16 @@ impl Checks<'_> {
             let fix = "replace the disk, and add the new one to the array. On the reference image, run `boot-mirror add \
                        DISK`";
             self.warn(DISK_DEGRADED, &degraded.join("; "), fix);
+        }
+    }
+
+    fn serving_certificate(&mut self) {
+        let lacked_for = kubelet_certificate::time_without_serving_certificate(self.host);
+        if lacked_for.is_some_and(|time| time > kubelet_certificate::SERVING_TIMEOUT) {
+            let seen = "the kubelet has serverTLSBootstrap, but its request for a serving certificate was not approved";
+            let fix = "declare the node's address in the cluster file, or approve the request that `kubectl get csr` \
+                       lists";
+            self.warn("ServingCertificate", seen, fix);
         }
     }
 

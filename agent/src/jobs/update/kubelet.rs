@@ -17,6 +17,7 @@ use crate::host::content::read_text;
 use crate::host::static_pods::{PODS, Pod};
 use crate::jobs::configuration::{Scope, manifest};
 use crate::jobs::kubeadm::change_detection::{FLAG_FILES, KUBELET_CONFIG, KUBELET_FLAGS, flags};
+use crate::jobs::kubeadm::kubelet_certificate::{SERVING_TIMEOUT, time_without_serving_certificate};
 use crate::jobs::kubeadm::logs;
 use crate::jobs::{done, failed, map_failure_message, write_failure};
 use crate::report::{JobResult, NodeObservation, Observations};
@@ -229,6 +230,17 @@ impl Upgrade<'_> {
     /// Waits until a reconfigured kubelet has run for [`STABLE_TIME`] and its Node is Ready.
     pub(super) async fn await_reconfigured_kubelet(&self) -> Result<(), JobResult> {
         self.watch_kubelet(Box::pin(self.await_stable_and_ready())).await
+    }
+
+    /// Waits until the kubelet has the serving certificate that it now requests from the cluster.
+    pub(super) async fn await_serving_certificate(&self) -> Result<(), JobResult> {
+        let started_at = Instant::now();
+        while time_without_serving_certificate(self.host).is_some() {
+            let problem = "with serverTLSBootstrap, the kubelet gets no serving certificate, so `kubectl logs` would \
+                           fail: declare the node's address in the cluster file, or approve its CSR during the update";
+            self.pause(started_at, SERVING_TIMEOUT, Cause::KubeletUnhealthy, problem).await?;
+        }
+        Ok(())
     }
 
     async fn await_stable_and_ready(&self) -> Result<(), JobResult> {

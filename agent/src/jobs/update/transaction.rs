@@ -23,6 +23,7 @@ use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::transaction::{ChangedFile, Kind, TRANSACTION, Transaction};
 use crate::jobs::configuration::{BASELINE, Scope, render};
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, KUBELET_FLAGS, upgraded_ms};
+use crate::jobs::kubeadm::kubelet_certificate::requests_serving_certificate;
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
 
@@ -222,8 +223,12 @@ impl Upgrade<'_> {
         if outcome.is_ok() && !self.is_upgrade() && transaction.files.contains_key(KUBELET_CONFIG) {
             // The restart has also loaded any edit of the kubelet's unit.
             let before = transaction.read_restored(self.host, KUBELET_CONFIG).unwrap_or_default();
+            let before = String::from_utf8_lossy(&before);
             let [after, flags] = [KUBELET_CONFIG, KUBELET_FLAGS].map(|path| read_text(self.host, path));
-            outcome = self.check_overrides(&String::from_utf8_lossy(&before), &after, &flags);
+            outcome = self.check_overrides(&before, &after, &flags);
+            if outcome.is_ok() && !requests_serving_certificate(&before) && requests_serving_certificate(&after) {
+                outcome = self.await_serving_certificate().await;
+            }
         }
         if outcome.is_ok() && self.target.probe {
             let probe = self.deadline().interrupt_wait("a new Pod", Box::pin(self.await_new_pod()));

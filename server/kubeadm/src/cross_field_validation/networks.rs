@@ -26,7 +26,7 @@ impl Networks {
         let pods = subnets::pod_subnets(spec);
         Self {
             pods,
-            services: parse(subnets::service_subnets(spec)),
+            services: parse(spec.service_subnets()),
             allocates_node_cidrs: subnets::allocates_node_cidrs(spec),
         }
     }

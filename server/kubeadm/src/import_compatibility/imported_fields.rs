@@ -137,7 +137,7 @@ fn default_ca_file() -> String {
 /// DNS domain and CA file.
 fn defaults(spec: &ClusterSpec, ca_file: &str) -> Value {
     let mut defaults: Value = serde_saphyr::from_str(DEFAULTS).unwrap_or_default();
-    let services = subnets::parse(subnets::service_subnets(spec));
+    let services = subnets::parse(spec.service_subnets());
     let dns_address = services.first().map(|subnet| match subnet.network() {
         IpAddr::V4(first) => Ipv4Addr::from(first.to_bits().wrapping_add(DNS_ADDRESS_OFFSET.into())).to_string(),
         IpAddr::V6(first) => Ipv6Addr::from(first.to_bits().wrapping_add(DNS_ADDRESS_OFFSET.into())).to_string(),

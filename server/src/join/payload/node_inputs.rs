@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use muster_kubeadm::{
     config::{LocalApi, NodeInputs, Taint, Taints, api_port, has_cloud_provider},
     node_addresses::{AddressSelector, Family},
-    subnets,
 };
 use muster_model::{ClusterSpec, Labelling, ProviderId, labelling::kubelet_may_set};
 use muster_state::{
@@ -102,7 +101,7 @@ impl NodeSettings<'_> {
     /// those that the machine reports. An address in the same IP family as the first Service subnet is
     /// preferred, because the API server requires that.
     pub(crate) fn local_api(&self) -> LocalApi {
-        let is_ipv6 = subnets::service_subnets(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
+        let is_ipv6 = self.spec.service_subnets().split(',').next().is_some_and(|first| first.contains(':'));
         let named = self.configured_addresses();
         let claimed = self.machine.into_iter().flat_map(|node| &node.facts.addresses);
         let claimed = claimed.filter_map(|address| address.parse().ok()).collect();

@@ -45,6 +45,7 @@ fn mk_node(id: &str, role: Option<Role>, timeline: &[(Phase, u64)]) -> Node {
             role,
             name: NodeName::try_from(format!("node-{id}")).unwrap(),
             assurance: Assurance::Approved,
+            addresses: [].into(),
         });
     }
     node.timeline = timeline.iter().map(|(phase, at_ms)| PhaseEntry { phase: *phase, at_ms: *at_ms }).collect();

@@ -164,7 +164,7 @@ impl State {
         if node.locked.is_some() {
             return Judgement::for_node(node, None, deny(msg::csr_node_locked(&name)));
         }
-        Judgement::for_node(node, None, serving(cluster, place, claim))
+        Judgement::for_node(node, None, serving(self, cluster, place, claim))
     }
 }
 
@@ -212,7 +212,7 @@ fn client_request_mismatch(claim: &CsrClaim, name: &str, groups: &[&str]) -> Opt
     }
 }
 
-fn serving(cluster: &Cluster, place: &Placement, claim: &CsrClaim) -> CsrDecision {
+fn serving(state: &State, cluster: &Cluster, place: &Placement, claim: &CsrClaim) -> CsrDecision {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
         return deny(msg::csr_unreadable());
     };
@@ -229,20 +229,20 @@ fn serving(cluster: &Cluster, place: &Placement, claim: &CsrClaim) -> CsrDecisio
     if cluster.spec.check_name_for(place.role, &place.name).is_err() {
         return deny(msg::api_server_name(&place.name));
     }
-    let declared = cluster.spec.named_node(&place.name).map(|(_, node)| node);
     if let Some(name) = content.dns_names.iter().find(|name| name.as_str() != place.name.as_str()) {
         return deny(msg::csr_wrong_dns_name(&name, &place.name));
     }
-    match content.addresses.iter().find(|address| !declared.is_some_and(|node| node.has_address(address))) {
-        None => CsrDecision::Approve,
-        Some(address) if belongs_to_another(cluster, place, address) => deny(msg::csr_address_taken(&address)),
-        Some(address) => CsrDecision::Wait(msg::csr_address_unlisted(&address, &place.name)),
+    let known = state.serving_addresses(cluster, &cluster.spec);
+    let mut decision = CsrDecision::Approve;
+    for text in &content.addresses {
+        match text.parse().map(|address| known.judge(place, address)) {
+            Ok(CsrDecision::Approve) => {}
+            Ok(denial @ CsrDecision::Deny(_)) => return denial,
+            Ok(wait) => decision = wait,
+            Err(_) => return deny(msg::csr_unreadable()),
+        }
     }
-}
-
-fn belongs_to_another(cluster: &Cluster, place: &Placement, address: &str) -> bool {
-    let mut named = cluster.spec.pools.iter().flat_map(|pool| &pool.nodes);
-    cluster.endpoint_hosts().contains(address) || named.any(|node| node.has_address(address) && node.name != place.name)
+    decision
 }
 
 /// Checks that the CSR has exactly the usages for `purpose`. Key encipherment is also allowed, for

@@ -46,8 +46,8 @@ messages! {
     csr_requests_too_much() = "it requests more than a kubelet serving certificate needs";
     csr_has_no_names() = "it has no DNS name or IP address";
     csr_wrong_dns_name(name, node) = "{name:?} is not the name of node {node}";
-    csr_address_taken(address) = "address {address} belongs to the cluster's endpoint, or to another node";
-    csr_address_unlisted(address, name) = "address {address} of node {name} is not in the cluster file";
+    csr_address_taken(address) = "address {address} belongs to the API server or to another node; if it is this node's own, declare it as the node's `address` in the cluster file";
+    csr_address_unlisted(address, name) = "address {address} is not in the cluster file, and node {name} has not been its only holder since its approval";
     hold_until_kubelet_starts() = "its machine has not yet reported that its kubelet is starting";
     hold_until_token_revoked() = "its bootstrap token is about to be revoked";
     hold_until_caches_expire() = "its bootstrap token must first be deleted and expire from all API server caches";

@@ -3,7 +3,7 @@
 pub(crate) mod connection;
 pub mod observation;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +48,9 @@ pub struct Placement {
     pub name: NodeName,
     /// The basis on which the machine was admitted.
     pub assurance: Assurance,
+    /// The addresses that the machine reported when it was admitted. It cannot add to them later.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub addresses: BTreeSet<IpAddr>,
 }
 
 /// A machine's approval status.

@@ -9,8 +9,9 @@
 #   resolver         The status names a resolver file that a node lacks.
 #   kubelet-client   An API server whose kubelet client certificate has no group, as newer kubeadm issues it, still serves logs.
 #   static-pod       A static Pod that mounts admin.conf gets the renewed one.
+#   serving          With serverTLSBootstrap, nodes without a declared address serve logs, and a node that would not is named.
 STANDING_CLUSTER=small
-SECTIONS=(stale-lists automatic-patch mirror overrides resolver kubelet-client static-pod)
+SECTIONS=(stale-lists automatic-patch mirror overrides resolver kubelet-client static-pod serving)
 # shellcheck source=tests/lab/apt-helpers.sh
 . "$HERE/apt-helpers.sh"
 
@@ -143,4 +144,35 @@ test_static-pod() {
   check "admin.conf was replaced" "$([ "$(current)" != "$before" ] && echo yes)" yes
   check_eventually 30 "the Pod has loaded the new one" "$(current)" loaded
   on n1 'rm /etc/kubernetes/manifests/holder.yaml'
+}
+
+test_serving() {
+  local name address=192.0.2.113
+  serves() { kubectl get --raw "/api/v1/nodes/$1/proxy/healthz"; } # NODE
+  declare_n3() { edit_spec 'pool("worker"; .nodes = [.nodes[]? | select(.name != "n3")] + [{ name: "n3", $address }])' --arg address "$1"; } # ADDRESS
+  plan_matches() { apply_file --dry-run 2>&1 | grep -E -- "$1" >/dev/null; } # PATTERN
+  edit_spec 'del(.pools[].nodes[]?.address)'
+  apply_file --yes
+  on n3 "ip address add $address/24 dev eth0; ip route replace default via 192.0.2.1 src $address
+    echo KUBELET_EXTRA_ARGS=--node-ip=$address >/etc/default/kubelet; systemctl restart kubelet muster-agent"
+  edit_spec '.kubeadm.kubelet.serverTLSBootstrap = true'
+  require 60 "the plan names only the node whose address is new" plan_matches "with their address: n3 \(address: $address\)$"
+  check_fails "the rollout stops there" apply_file --yes --wait --timeout 8m
+  check_output 'n3.*gets no serving certificate' 'previous files were restored'
+  for name in n1 n2 n3; do check_eventually 30 "$name serves the API server" ok serves "$name"; done
+  check_succeeds "the control plane has a certificate for the endpoint's address" on n1 'test -s /var/lib/kubelet/pki/kubelet-server-current.pem'
+
+  declare_n3 "$address"
+  apply_file --yes
+  muster node retry n3
+  wait_until_ready
+  check_eventually 30 "n3 serves with its declared address" ok serves n3
+
+  declare_n3 ""
+  apply_file --yes
+  on n3 'rm /var/lib/kubelet/pki/kubelet-server-*; systemctl restart kubelet'
+  require 150 "the status names a kubelet that has lost its certificate" status_matches 'the kubelet has no serving certificate'
+  declare_n3 "$address"
+  apply_file --yes
+  check_eventually 30 "its waiting request is approved" ok serves n3
 }

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::configuration_changes::{Generation, mk_adopted};
+use super::scripted::mk_certificate;
 use super::*;
 
 #[tokio::test(start_paused = true)]
@@ -32,5 +33,20 @@ async fn kubelet_upgrade_is_rolled_back_unless_a_new_pod_starts() {
         host.world().starts_no_pods = starts_no_pods;
         let result = execute(&host, UpdateKubelet, &Target { probe: true, ..target }).await;
         assert_eq!((result.is_ok(), host.world().kubelet.as_deref()), (expected == NEW, Some(expected)), "{result:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_tls_bootstrap_is_rolled_back_unless_the_kubelet_gets_a_serving_certificate() {
+    for is_signed in [true, false] {
+        let (host, _) = mk_adopted();
+        if is_signed {
+            let path = "/var/lib/kubelet/pki/kubelet-server-current.pem";
+            host.write_atomic(path, 0o600, mk_certificate(&["cp1"]).as_bytes()).unwrap();
+        }
+        let generation = Generation { number: 1, pool: json!({ "serverTLSBootstrap": true }), ..Generation::default() };
+        let message = generation.run(&host, UpdateKubelet).await.err().map(|it| it.message).unwrap_or_default();
+        assert_eq!(message.contains("gets no serving certificate"), !is_signed, "{message}");
+        assert_eq!(host.world().file(SETTINGS).contains("serverTLSBootstrap"), is_signed);
     }
 }

@@ -223,7 +223,14 @@ impl ApproveNode {
         let name = self.name.clone().or(suggested).or_else(claimed);
         let name = name.unwrap_or_else(|| NodeName::generate(&pool, self.node.as_str()));
         spec.check_name_for(role, &name).map_err(|_| Refusal::invalid("name", msg::api_server_name(&name)))?;
-        Ok(Placement { cluster, pool, role, name, assurance: Assurance::Approved })
+        Ok(Placement {
+            cluster,
+            pool,
+            role,
+            name,
+            assurance: Assurance::Approved,
+            addresses: facts.ip_addresses().collect(),
+        })
     }
 
     /// Returns the nodes that the machine replaces. Fails if there are any and `replace` is not

@@ -120,7 +120,8 @@ impl Enrol {
             }
             return Err(Refusal::NameTaken { name, holder: holder.id.to_string() });
         }
-        Ok(ApprovalStatus::Admitted(Placement { cluster, pool: pool.name.clone(), role: pool.role, name, assurance }))
+        let (pool, role, addresses) = (pool.name.clone(), pool.role, self.facts.ip_addresses().collect());
+        Ok(ApprovalStatus::Admitted(Placement { cluster, pool, role, name, assurance, addresses }))
     }
 
     /// Chooses the node name of a worker that enrols with a pool's token. Prefers an unused name
