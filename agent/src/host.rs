@@ -10,6 +10,7 @@ mod disk;
 pub(crate) mod machine;
 pub(crate) mod manifests;
 mod output_cache;
+mod pod_network;
 mod process;
 pub(crate) mod service;
 pub(crate) mod sockets;
@@ -18,7 +19,7 @@ pub(crate) mod virtual_ips;
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -208,6 +209,27 @@ pub struct PodProcess {
     pub started_ms: u64,
 }
 
+/// A request that is sent from the network namespace of a Pod.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PodRequest {
+    /// A DNS query over UDP, which must be answered without an error.
+    Lookup {
+        /// The DNS server.
+        server: IpAddr,
+        /// The fully qualified name, without the final dot.
+        name: String,
+    },
+    /// A TCP connection, on which nothing is sent.
+    Connect(SocketAddr),
+    /// A TCP connection that must arrive in another Pod of this machine, at the same port.
+    ConnectToPeer {
+        /// The address to connect to.
+        address: SocketAddr,
+        /// A process of the other Pod.
+        peer_pid: i32,
+    },
+}
+
 /// A callback for each output line of a running process. The callback must redact secrets itself.
 pub type OnLine<'a> = &'a mut (dyn FnMut(&str) + Send);
 
@@ -334,6 +356,16 @@ pub trait Host: Send + Sync + 'static {
 
     /// Stops a container with SIGTERM, and after 30 seconds with SIGKILL.
     async fn stop_container(&self, _socket: &str, _id: &str) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Returns a process of the container with this ID, unless it is on the host's network. This scans all processes.
+    fn container_pid(&self, _id: &str) -> Option<i32> {
+        None
+    }
+
+    /// Sends `request` from the network namespace of the process `pid`.
+    async fn send_from_pod(&self, _pid: i32, _request: PodRequest) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 

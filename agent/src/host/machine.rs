@@ -16,8 +16,8 @@ use tokio_util::task::TaskTracker;
 
 use super::output_cache::{OutputCache, is_cacheable};
 use super::{
-    Call, Container, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PROXY_FILE, PodProcess, Proxy,
-    Tail, Volume, change_hash, clock, disk, process, sockets, static_pods,
+    Call, Container, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PROXY_FILE, PodProcess,
+    PodRequest, Proxy, Tail, Volume, change_hash, clock, disk, pod_network, process, sockets, static_pods,
 };
 
 /// Directories searched for executables after the agent's PATH, because systemd's PATH may lack
@@ -371,6 +371,14 @@ impl Host for RealHost {
 
     async fn stop_container(&self, socket: &str, id: &str) -> io::Result<()> {
         sockets::stop_container(&self.resolve(socket), id).await
+    }
+
+    fn container_pid(&self, id: &str) -> Option<i32> {
+        pod_network::container_pid(id)
+    }
+
+    async fn send_from_pod(&self, pid: i32, request: PodRequest) -> io::Result<()> {
+        tokio::task::spawn_blocking(move || pod_network::send(pid, &request)).await?
     }
 
     async fn image_directories(&self, socket: &str) -> io::Result<Vec<String>> {

@@ -115,16 +115,20 @@ impl Kubeadm {
 
 impl Upgrade<'_> {
     async fn configure_host(&self) -> Result<Observations, JobResult> {
-        self.phase("host");
         let (desired, mut record) = (self.desired_host()?, HostRecord::load(self.host));
         if self.job.kind == JobKind::UpdateHost && !self.target.overwrite_drift && !record.is_unfinished {
             self.check_host_drift(&record, &desired)?;
         }
         let had_api = self.job.kind == JobKind::UpdateHost && self.reach_api().await.is_ok();
+        Box::pin(self.record_probe_baseline()).await?;
+        self.phase("host");
         let (previous, was_interrupted) = (record.applied.clone(), record.is_unfinished);
         let mut outcome = Box::pin(self.converge(&mut record, &desired, Direction::Forward)).await;
         if outcome.is_ok() && had_api {
             outcome = self.await_api().await;
+        }
+        if outcome.is_ok() {
+            outcome = Box::pin(self.pass_probe_gate()).await;
         }
         if let Err(JobResult::Failed(failure)) = outcome {
             self.reporter.line("[host] rolling back".to_owned());

@@ -259,6 +259,7 @@ impl<'a> Upgrade<'a> {
         if self.job.kind == JobKind::RepairControlPlane {
             return Box::pin(self.repair()).await;
         } else if !self.job.kind.prepares_update() {
+            Box::pin(self.record_probe_baseline()).await?;
             self.resume().await?;
         }
         self.checkpoint_tmp_dirs()?;

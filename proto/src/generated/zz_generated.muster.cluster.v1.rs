@@ -129,7 +129,7 @@ pub struct HealthGate {
     /// The Pods that must be Ready, on whichever Node they run.
     #[prost(message, repeated, tag = "2")]
     pub pods: ::prost::alloc::vec::Vec<PodSelector>,
-    /// Whether the pool's first updated node must start a new Pod. The default is true.
+    /// Whether the pool's first updated node must start a new Pod, whose network works. The default is true.
     #[prost(bool, optional, tag = "3")]
     pub probe: ::core::option::Option<bool>,
 }

@@ -314,7 +314,7 @@ pub struct UpdateTarget {
     /// quorum.
     #[prost(bool, tag = "17")]
     pub force: bool,
-    /// Whether `update-kubelet` must roll back unless the updated node starts a new probe Pod.
+    /// Whether `update-kubelet` or `update-host` must roll back unless the updated node passes the probe gate.
     #[prost(bool, tag = "18")]
     pub probe: bool,
     /// The container images that an add-on needs. If there are any, `check-update` only checks that the

@@ -69,7 +69,7 @@ impl LinkError {
     }
 
     /// Returns the connection status and message to store in the cluster's record for this error.
-    pub(super) fn to_link(&self) -> (LinkCondition, String) {
+    pub(crate) fn to_link(&self) -> (LinkCondition, String) {
         match self {
             Self::Down { condition, message, .. } => (*condition, message.clone()),
             Self::NotServing(message) => (LinkCondition::Unreachable, message.clone()),

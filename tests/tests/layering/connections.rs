@@ -17,7 +17,8 @@ const CONNECT_PATTERNS: [&str; 8] = [
 ];
 
 /// Paths that may contain these patterns, each with a reason.
-const EXEMPT: [(&str, &str); 3] = [
+const EXEMPT: [(&str, &str); 4] = [
+    ("agent/src/host/pod_network.rs", "connects to one IP address, from a thread in a Pod's network namespace"),
     ("proto/src/generated/", "tonic writes a `connect` that nobody calls"),
     ("server/src/app/sockets.rs", "listens"),
     ("server/backup-store/src/s3/transport.rs", "implements a trait named HttpConnector with muster-dial"),

@@ -106,8 +106,7 @@ impl Upgrade<'_> {
             leases = Box::pin(self.replace_kubelet(is_installed)).await?.leases;
         }
         self.phase("wait");
-        let started = self.deadline().interrupt_wait("the new kubelet", Box::pin(self.await_start()));
-        if let Err(ended) = self.releasing(leases, Box::pin(self.watch_kubelet(started))).await {
+        if let Err(ended) = self.releasing(leases, Box::pin(self.await_start())).await {
             if ended == JobResult::Stopped || self.read_checkpoint(PODS_TERMINATED).is_none() {
                 return Err(ended);
             }
@@ -182,9 +181,12 @@ impl Upgrade<'_> {
 
     /// Waits until the kubelet is running, its Node reports the target version, and it passes the probe gate.
     async fn await_start(&self) -> Result<(), JobResult> {
-        self.await_process().await?;
-        self.await_node(false, READY_TIMEOUT).await?;
-        Box::pin(self.await_new_pod()).await
+        let reported = async {
+            self.await_process().await?;
+            self.await_node(false, READY_TIMEOUT).await.map(drop)
+        };
+        Box::pin(self.watch_kubelet(self.deadline().interrupt_wait("the new kubelet", Box::pin(reported)))).await?;
+        self.deadline().interrupt_wait("a new Pod", Box::pin(self.pass_probe_gate())).await
     }
 
     /// Returns how many times systemd has restarted the kubelet after a crash, or `None` if systemd
@@ -208,16 +210,16 @@ impl Upgrade<'_> {
 
     /// Awaits the future `wait`, but fails as soon as the kubelet is crash-looping. The error
     /// message includes log excerpts.
-    pub(super) async fn watch_kubelet(
+    pub(super) async fn watch_kubelet<T>(
         &self,
-        wait: impl Future<Output = Result<(), JobResult>>,
-    ) -> Result<(), JobResult> {
+        wait: impl Future<Output = Result<T, JobResult>>,
+    ) -> Result<T, JobResult> {
         let outcome = tokio::select! {
             outcome = Box::pin(wait) => Some(outcome),
             () = Box::pin(self.await_crash_loop()) => None,
         };
         match outcome {
-            Some(Ok(())) => Ok(()),
+            Some(Ok(value)) => Ok(value),
             Some(Err(ended)) => Err(Box::pin(self.with_log_excerpts(ended)).await),
             None => {
                 let error = logs::kubelet_error(self.host, self.started_at_ms, &self.scrubber, self.reporter).await;

@@ -1,48 +1,186 @@
-//! The probe gate: an updated kubelet must start a new Pod. Muster's leader keeps one probe Pod on the
-//! node while the job runs, and creates it again when the agent deletes it.
+//! The probe gate: after its update, a canary must start a new Pod, and pass each [`Check`] that it passed before.
+//! Muster's leader keeps one probe Pod and its peer on the node while the job runs, and creates the Pod again when
+//! the agent deletes it.
 
+mod checks;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use muster_model::Cause;
-use muster_model::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
+use muster_model::maintenance::gates::{PEER_LABEL, PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{READY_TIMEOUT, Upgrade};
 use crate::clients::api::{self, Request};
-use crate::jobs::failed;
+use crate::host::content::read_text;
+use crate::instruction::JobKind;
+use crate::jobs::{failed, write_failure};
 use crate::report::JobResult;
+use checks::{Check, Outcome};
 
 /// The time in which a new probe Pod must start. It allows for a kubelet and a network plugin that
 /// reconnect to a restarted API server.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// The time in which the Pod before the update must start. Otherwise there is nothing to compare with.
+const FIRST_START_TIMEOUT: Duration = Duration::from_secs(45);
+/// The time after which a check that fails before the update is given up. A new Service needs a few seconds.
+const SETTLE_TIME: Duration = Duration::from_secs(30);
+/// The time for which a check may fail after the update. It allows for a restart of kube-proxy or CoreDNS.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
+/// The file with the [`Baseline`]. It outlasts an interruption and a failure, so that neither a resumed job nor a
+/// retry takes a node that the update has broken for the measure.
+const BASELINE: &str = "/etc/kubernetes/muster/probe.json";
+const NOT_CREATED: &str = "Muster's leader has not created one";
 
-/// The probe Pods that the job has seen.
-#[derive(Default)]
-struct Seen {
-    /// The UID of the Pod that existed when the update ended, or null. `None` until the first list.
-    old: Option<Value>,
-    /// When a Pod with another UID was first seen.
-    new_since: Option<Instant>,
+/// What worked before an update.
+#[derive(Serialize, Deserialize)]
+struct Baseline {
+    /// The job and its target.
+    update: String,
+    passed: BTreeSet<Check>,
+}
+
+/// The probe Pod and the peer of this node. Each is null if it does not exist.
+struct Pods {
+    client: Value,
+    peer: Value,
 }
 
 impl Upgrade<'_> {
-    /// Waits until this node has started a new probe Pod, if the job asks for that.
-    pub(super) async fn await_new_pod(&self) -> Result<(), JobResult> {
-        if !self.target.probe {
+    /// Records which checks pass before the update, if the job asks for the gate and has not done so yet.
+    pub(in crate::jobs) async fn record_probe_baseline(&self) -> Result<(), JobResult> {
+        if !self.target.probe || self.probe_baseline().is_some() {
             return Ok(());
         }
         self.phase("probe");
-        let (started_at, mut seen) = (Instant::now(), Seen::default());
+        match self.passing_checks().await {
+            Ok(passed) => {
+                let baseline = Baseline { update: self.probed_update(), passed };
+                let write = || self.host.write_atomic(BASELINE, 0o600, &serde_json::to_vec(&baseline)?);
+                write().map_err(write_failure(BASELINE))
+            }
+            Err(JobResult::Failed(failure)) => {
+                self.reporter.line(format!("[probe] no check can run: {}", failure.message));
+                Ok(())
+            }
+            Err(stopped) => Err(stopped),
+        }
+    }
+
+    /// Waits until this node has started a new probe Pod that passes the checks of the baseline, if the job asks for
+    /// that.
+    pub(in crate::jobs) async fn pass_probe_gate(&self) -> Result<(), JobResult> {
+        let baseline = self.probe_baseline();
+        // Before `update-kubelet`, the leader has seen a Pod start.
+        if !self.target.probe || (baseline.is_none() && self.job.kind == JobKind::UpdateHost) {
+            return Ok(());
+        }
+        self.phase("probe");
+        let (required, mut failing_since) = (baseline.unwrap_or_default(), None);
         loop {
-            let why = match self.observe_probe(&mut seen).await {
-                ProbeStatus::Running => return Ok(()),
-                ProbeStatus::Failed(why) => {
-                    return Err(failed(Cause::KubeletUnhealthy, format!("a new Pod fails on the node: {why}")));
-                }
-                ProbeStatus::Pending(why) => why,
+            // The leader tests the API servers' access for each new Pod.
+            let pods = Box::pin(self.watch_kubelet(self.replace_probe_pod())).await?;
+            let mut outcomes = Box::pin(self.run_checks(&pods)).await;
+            let Some(problem) = required.iter().find_map(|check| check.failure(outcomes.get(check)?)) else {
+                required.iter().for_each(|check| self.report_check(check, outcomes.remove(check).as_ref()));
+                return self.host.remove(BASELINE).map_err(write_failure(BASELINE));
             };
-            let (since, limit, problem) = match seen.new_since {
+            let (since, problem) =
+                (*failing_since.get_or_insert_with(Instant::now), format!("since the update, {problem}"));
+            self.pause(since, RECOVERY_TIMEOUT, Cause::KubeletUnhealthy, &problem).await?;
+        }
+    }
+
+    fn probed_update(&self) -> String {
+        format!("{} {} {}", self.job.kind, self.target.version, self.target.generation)
+    }
+
+    fn probe_baseline(&self) -> Option<BTreeSet<Check>> {
+        let baseline: Baseline = serde_json::from_str(&read_text(self.host, BASELINE)).ok()?;
+        (baseline.update == self.probed_update()).then_some(baseline.passed)
+    }
+
+    fn report_check(&self, check: &Check, outcome: Option<&Outcome>) {
+        self.reporter.line(match outcome {
+            Some(Outcome::Passed) => format!("[probe] passed: {check}"),
+            Some(Outcome::Failed(why)) => format!("[probe] not run: {check}, which fails before the update: {why}"),
+            Some(Outcome::Impossible(why)) => format!("[probe] not run: {check}: {why}"),
+            None => format!("[probe] not run: {check}: Muster's leader does not reach that API server"),
+        });
+    }
+
+    /// Returns the checks that pass now, and reports the others. Fails if no probe Pod runs.
+    async fn passing_checks(&self) -> Result<BTreeSet<Check>, JobResult> {
+        let pods = Box::pin(self.await_first_probe_pod()).await?;
+        let (started_at, mut outcomes) = (Instant::now(), Box::pin(self.run_checks(&pods)).await);
+        // Only a new Pod has new results for the kubelet.
+        let may_settle = |(check, outcome): (&Check, &Outcome)| {
+            matches!(outcome, Outcome::Failed(_)) && !matches!(check, Check::Kubelet { .. })
+        };
+        while outcomes.iter().any(may_settle) {
+            match self.pause(started_at, SETTLE_TIME, Cause::TimedOut, "a check fails").await {
+                Err(JobResult::Failed(_)) => break,
+                paused => paused?,
+            }
+            if let Ok(pods) = self.probe_pods().await {
+                outcomes = Box::pin(self.run_checks(&pods)).await;
+            }
+        }
+        for (check, outcome) in outcomes.iter().filter(|(_, outcome)| **outcome != Outcome::Passed) {
+            self.report_check(check, Some(outcome));
+        }
+        outcomes.retain(|_, outcome| *outcome == Outcome::Passed);
+        Ok(outcomes.into_keys().collect())
+    }
+
+    /// Waits until the probe Pod runs. Fails at once on a node that cannot start it, which the update may repair.
+    async fn await_first_probe_pod(&self) -> Result<Pods, JobResult> {
+        let unhealthy = |why: String| failed(Cause::KubeletUnhealthy, why);
+        let node = api::call(self.host, api::KUBELET, &Request::get_node(&self.job.node_name)).await;
+        if node.map_err(JobResult::Failed)?.is_none_or(|node| api::ready_condition(&node)["status"] != "True") {
+            return Err(unhealthy("the Node is not Ready".to_owned()));
+        }
+        let started_at = Instant::now();
+        loop {
+            let why = match self.probe_pods().await {
+                Err(why) => why,
+                Ok(pods) => match pods.status() {
+                    ProbeStatus::Running => return Ok(pods),
+                    ProbeStatus::Failed(why) => return Err(unhealthy(format!("the probe Pod fails: {why}"))),
+                    ProbeStatus::Pending(why) => why,
+                },
+            };
+            let problem = format!("the probe Pod does not run: {why}");
+            self.pause(started_at, FIRST_START_TIMEOUT, Cause::KubeletUnhealthy, &problem).await?;
+        }
+    }
+
+    /// Deletes the probe Pod, and waits until this node runs the one that replaces it.
+    async fn replace_probe_pod(&self) -> Result<Pods, JobResult> {
+        let started_at = Instant::now();
+        // The UID of the Pod in the first list, or null, and when a Pod with another UID was first seen.
+        let (mut old_uid, mut new_since) = (None, None);
+        loop {
+            let why = match self.probe_pods().await {
+                Err(why) => why,
+                Ok(pods) if *old_uid.get_or_insert_with(|| pods.uid().clone()) == *pods.uid() => {
+                    self.delete_probe_pod(&pods).await
+                }
+                Ok(pods) => match pods.status() {
+                    ProbeStatus::Running => return Ok(pods),
+                    ProbeStatus::Failed(why) => {
+                        return Err(failed(Cause::KubeletUnhealthy, format!("a new Pod fails on the node: {why}")));
+                    }
+                    ProbeStatus::Pending(why) => {
+                        new_since = new_since.or_else(|| pods.client.is_object().then(Instant::now));
+                        why
+                    }
+                },
+            };
+            let (since, limit, problem) = match new_since {
                 Some(since) => (since, START_TIMEOUT, format!("a new Pod does not start on the node: {why}")),
                 None => (started_at, READY_TIMEOUT, format!("the update could not be tested with a new Pod: {why}")),
             };
@@ -50,28 +188,36 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Deletes the old probe Pod if it still exists, and returns the status of the new one.
-    async fn observe_probe(&self, seen: &mut Seen) -> ProbeStatus {
-        let (pods, label) = (format!("/api/v1/namespaces/{PROBE_NAMESPACE}/pods"), PROBE_LABEL.replace('/', "%2F"));
+    /// Deletes the probe Pod if it exists, and returns why there is no new one yet.
+    async fn delete_probe_pod(&self, pods: &Pods) -> String {
+        let Some(name) = pods.client["metadata"]["name"].as_str() else { return NOT_CREATED.to_owned() };
+        let request = Request::delete(format!("/api/v1/namespaces/{PROBE_NAMESPACE}/pods/{name}"));
+        let refusal = api::call(self.host, api::KUBELET, &request).await.err();
+        refusal.map_or_else(|| "the earlier Pod still exists".to_owned(), |it| it.message)
+    }
+
+    async fn probe_pods(&self) -> Result<Pods, String> {
         // A kubelet may list and delete only the Pods of its own Node.
-        let path = format!("{pods}?labelSelector={label}&fieldSelector=spec.nodeName%3D{}", self.job.node_name);
-        let pod = match api::call(self.host, api::KUBELET, &Request::get(path)).await {
-            Ok(Some(list)) => list["items"][0].clone(),
-            Ok(None) => return ProbeStatus::Pending("the API server does not serve Pods".to_owned()),
-            Err(failure) => return ProbeStatus::Pending(failure.message),
-        };
-        let uid = &pod["metadata"]["uid"];
-        let is_old = uid == seen.old.get_or_insert_with(|| uid.clone());
-        if pod.is_null() {
-            return ProbeStatus::Pending("Muster's leader has not created one".to_owned());
-        } else if is_old {
-            let request = Request::delete(format!("{pods}/{}", api::text(&pod["metadata"]["name"])));
-            let refusal = api::call(self.host, api::KUBELET, &request).await.err();
-            return ProbeStatus::Pending(
-                refusal.map_or_else(|| "the earlier Pod still exists".to_owned(), |it| it.message),
-            );
-        }
-        seen.new_since.get_or_insert_with(Instant::now);
-        ProbeStatus::of(&pod)
+        let path = format!(
+            "/api/v1/namespaces/{PROBE_NAMESPACE}/pods?labelSelector={}&fieldSelector=spec.nodeName%3D{}",
+            PROBE_LABEL.replace('/', "%2F"),
+            self.job.node_name
+        );
+        let list = api::call(self.host, api::KUBELET, &Request::get(path)).await.map_err(|failure| failure.message)?;
+        let list = list.ok_or("the API server does not serve Pods")?;
+        let (peers, clients): (Vec<&Value>, Vec<&Value>) =
+            api::items(&list["items"]).iter().partition(|pod| pod["metadata"]["labels"][PEER_LABEL].is_string());
+        let first = |pods: Vec<&Value>| pods.into_iter().next().cloned().unwrap_or_default();
+        Ok(Pods { client: first(clients), peer: first(peers) })
+    }
+}
+
+impl Pods {
+    fn uid(&self) -> &Value {
+        &self.client["metadata"]["uid"]
+    }
+
+    fn status(&self) -> ProbeStatus {
+        if self.client.is_null() { ProbeStatus::Pending(NOT_CREATED.to_owned()) } else { ProbeStatus::of(&self.client) }
     }
 }

@@ -231,8 +231,7 @@ impl Upgrade<'_> {
             }
         }
         if outcome.is_ok() && self.target.probe {
-            let probe = self.deadline().interrupt_wait("a new Pod", Box::pin(self.await_new_pod()));
-            outcome = Box::pin(self.watch_kubelet(probe)).await;
+            outcome = self.deadline().interrupt_wait("a new Pod", Box::pin(self.pass_probe_gate())).await;
         }
         match outcome {
             Ok(()) => self.commit(),

@@ -15,6 +15,20 @@ const SELECTORS_MAX: usize = 16;
 pub const PROBE_NAMESPACE: &str = "kube-system";
 /// The label of probe Pods. Its value distinguishes the probes of one node.
 pub const PROBE_LABEL: &str = "muster/probe";
+/// The label of a peer: a second probe Pod on the same node, and the only endpoint of a Service. Its value is the
+/// node's ID.
+pub const PEER_LABEL: &str = "muster/probe-peer";
+/// The TCP port of a peer and of its Service. The agent listens on it in the peer's network namespace.
+pub const PEER_PORT: u16 = 8080;
+/// The annotation of a probe Pod that says whether the API servers reached its kubelet just before the Pod was created.
+/// Its value is a JSON object from the name of a control plane to its error, or to null if there was none.
+pub const KUBELET_ERRORS_ANNOTATION: &str = "muster/kubelet-errors";
+
+/// Returns the name of the Service of the peer with this UID.
+#[must_use]
+pub fn peer_service(uid: &str) -> String {
+    format!("muster-probe-{uid}")
+}
 
 /// A pool's additional health checks, which must pass after a node's maintenance before the next
 /// node starts.
@@ -27,7 +41,7 @@ pub struct HealthGate {
     /// The Pods that must be Ready, on whichever Node they run.
     #[serde(skip_serializing_if = "is_default")]
     pub pods: Vec<PodSelector>,
-    /// Whether the pool's first updated node must start a new Pod. The default is true.
+    /// Whether the pool's first updated node must start a new Pod, whose network works. The default is true.
     #[serde(skip_serializing_if = "is_default")]
     pub probe: Option<bool>,
 }

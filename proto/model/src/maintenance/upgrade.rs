@@ -61,7 +61,7 @@ pub struct Target {
     /// Whether `repair-control-plane` may restart a running etcd member without which etcd has no
     /// quorum.
     pub force: bool,
-    /// Whether `update-kubelet` must roll back unless the updated node starts a new probe Pod.
+    /// Whether `update-kubelet` or `update-host` must roll back unless the updated node passes the probe gate.
     #[serde(skip_serializing_if = "crate::is_default")]
     pub probe: bool,
     /// The container images that an add-on needs. If there are any, `check-update` only checks that the

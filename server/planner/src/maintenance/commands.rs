@@ -15,7 +15,7 @@ use muster_state::{
     record::{Cluster, JobKind, Node, Origin},
 };
 
-use super::{MaintenancePlan, Move, TaskOrigin};
+use super::{MaintenancePlan, Move, TaskOrigin, observe::proves_host_settings};
 
 /// The maximum number of moves that are proposed together, so that they do not delay other commands.
 /// The next plan has the rest.
@@ -118,6 +118,17 @@ fn job_argument(state: &State, cluster: &Cluster, node: &Node, kind: JobKind, no
     }
 }
 
+/// Checks whether the job `kind` of `node` must pass the probe gate, because the node is its pool's canary.
+fn is_probed(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> bool {
+    if kind != JobKind::UpdateHost {
+        let has_started_pod = node.maintenance.cycle.as_ref().is_some_and(|it| it.probe == Some(Probe::Passed));
+        return kind == JobKind::UpdateKubelet && has_started_pod;
+    }
+    let Some(pool) = cluster.pool_of(node).filter(|pool| pool.health_gate.probe != Some(false)) else { return false };
+    let mut members = state.nodes_of(&cluster.id).filter(|it| it.placement().is_some_and(|it| it.pool == pool.name));
+    !node.sandbox_image().is_empty() && !members.any(|member| proves_host_settings(cluster, member))
+}
+
 /// Builds the input for a node's update job. The version to install comes from the cluster's
 /// latest rollout, even if that rollout was cancelled.
 fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind, now_ms: u64) -> Option<Target> {
@@ -142,8 +153,7 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind, now_ms: 
         patches: cluster.patches_of(node),
         imported: cluster.origin != Origin::Created,
         ignored_checks: cluster.ignored_checks(node).into_iter().map(str::to_owned).collect(),
-        probe: kind == JobKind::UpdateKubelet
-            && node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.probe == Some(Probe::Passed)),
+        probe: is_probed(state, cluster, node, kind),
         ..state.software_target(cluster, node, upgrade.release())
     })
 }

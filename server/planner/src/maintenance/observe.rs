@@ -188,9 +188,7 @@ fn node_view(state: &State, cluster: &Cluster, node: &Node, needs: JobKinds, now
             Some(rollout) if node.is_left_behind(rollout) => UpdateResult::LeftBehind,
             Some(_) | None => UpdateResult::None,
         },
-        proves_host_settings: rollout.is_some_and(|it| node.has_done(it, JobKind::UpdateHost))
-            && cluster.destination_of(node).is_none()
-            && cluster.rolling_generation().is_some_and(|it| !it.settings.has_own_host_settings(name)),
+        proves_host_settings: proves_host_settings(cluster, node),
         needs_key_check: cluster.needs_key_check(node, now_ms),
         may_download_late: false,
         serves_dns: cluster.maintenance.gate.dns_nodes.iter().any(|it| it == name),
@@ -218,4 +216,12 @@ fn recovery(state: &State, cluster: &Cluster, node: &Node, now_ms: u64) -> Optio
         (JobKind::RepairControlPlane, REPAIR_OVERRIDES, !is_settled)
     };
     Some(Recovery { job, overrides, must_wait: must_wait || why_unable(node, job).is_some() })
+}
+
+/// Checks whether `node` has applied its pool's new host settings in the running rollout.
+pub(super) fn proves_host_settings(cluster: &Cluster, node: &Node) -> bool {
+    let name = node.placement().map_or("", |place| place.name.as_str());
+    cluster.maintenance.running().is_some_and(|it| node.has_done(it, JobKind::UpdateHost))
+        && cluster.destination_of(node).is_none()
+        && cluster.rolling_generation().is_some_and(|it| !it.settings.has_own_host_settings(name))
 }

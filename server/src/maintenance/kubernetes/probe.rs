@@ -1,15 +1,18 @@
 //! Creates and deletes probe Pods, and records whether the one before an update starts. The rules
 //! are in [`muster_state::maintenance::probe`].
 //!
-//! Muster's routine identity may not create Pods, so each one is created with a short-lived
+//! Muster's routine identity may neither create Pods nor reach kubelets, so both are done with a short-lived
 //! administrator certificate.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
+use futures_util::future::join_all;
 use http::Method;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::Client;
-use muster_model::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
+use muster_model::maintenance::gates::{
+    KUBELET_ERRORS_ANNOTATION, PEER_LABEL, PEER_PORT, PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus, peer_service,
+};
 use muster_state::{ClusterId, NodeId, command::RecordProbe, maintenance::probe::ProbePod, operation::Kind};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
@@ -17,9 +20,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{IDLE_INTERVAL, pod};
 use crate::context::Server;
 use crate::kubernetes::{
-    access::{self, Identity},
+    access::{self, Access, Identity},
     error::LinkError,
-    http_calls::{get, list, or_empty, percent_encode, send},
+    http_calls::{JsonResponse, get, list, object, or_empty, percent_encode, raw, send},
+    route::Destination,
 };
 
 /// The polling interval while a probe Pod is needed.
@@ -28,6 +32,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const CREATE_INTERVAL: Duration = Duration::from_secs(2);
 /// The time after which the gate is given up if the Pod before the update has not started.
 const START_TIMEOUT: Duration = Duration::from_secs(90);
+/// The time in which an API server must answer the leader, to be asked for the kubelet.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The user of the sandbox image, `pause`.
 const USER: u32 = 65_535;
 
@@ -35,6 +41,10 @@ const USER: u32 = 65_535;
 struct Attempts {
     since: Instant,
     created: Option<Instant>,
+    /// When the peer or its Service was last created.
+    peer_created: Option<Instant>,
+    /// The UID of the peer whose Service exists, or is refused.
+    served_peer: Option<String>,
 }
 
 /// Keeps exactly the needed probe Pods in the cluster. Returns only if a result cannot be committed
@@ -100,9 +110,14 @@ async fn advance(
     attempts: &mut BTreeMap<(NodeId, u64), Attempts>,
 ) -> Result<(), LinkError> {
     for probe in wanted {
-        let new = || Attempts { since: Instant::now(), created: None };
+        let new = || Attempts { since: Instant::now(), created: None, peer_created: None, served_peer: None };
         let own = attempts.entry((probe.node.clone(), probe.id)).or_insert_with(new);
-        let status = match pods.iter().find(|object| is_pod_of(object, probe)) {
+        let (peers, clients): (Vec<&Pod>, Vec<&Pod>) =
+            pods.iter().filter(|it| is_pod_of(it, probe)).partition(|it| !pod::label(it, PEER_LABEL).is_empty());
+        if probe.tests_network && !clients.is_empty() {
+            Box::pin(own.provide_peer(client, (server, id), probe, peers.first().copied())).await;
+        }
+        let status = match clients.first() {
             Some(object) => ProbeStatus::of(&json!({ "status": object.status })),
             None if own.created.is_some_and(|at| at.elapsed() < CREATE_INTERVAL) => continue,
             None => {
@@ -126,18 +141,126 @@ async fn advance(
     Ok(())
 }
 
+impl Attempts {
+    /// Creates the probe's peer if it does not exist, or else its Service. The agent reports what is still missing.
+    async fn provide_peer(
+        &mut self,
+        client: &Client,
+        (server, id): (&Server, &ClusterId),
+        probe: &ProbePod,
+        peer: Option<&Pod>,
+    ) {
+        let uid = peer.and_then(|it| it.metadata.uid.clone());
+        let is_complete = uid.is_some() && uid == self.served_peer;
+        if is_complete || self.peer_created.is_some_and(|at| at.elapsed() < CREATE_INTERVAL) {
+            return;
+        }
+        let created = async {
+            let creator = Creator::connect(server, id).await?;
+            let Some(peer) = peer else {
+                let owner = node_uid(client, probe).await?;
+                return creator.post("pods", &peer_manifest(probe, owner.as_deref())).await;
+            };
+            creator.post("services", &service_manifest(probe, peer)).await
+        };
+        match Box::pin(created).await {
+            // Only the Service remains to be created.
+            Ok(answer) if answer.is_ok() && peer.is_none() => {}
+            Ok(answer) if peer.is_some() && answer.code < 500 && answer.code != 429 => self.served_peer = uid,
+            Ok(_) | Err(_) => self.peer_created = Some(Instant::now()),
+        }
+    }
+}
+
+/// An administrator's access to a cluster.
+struct Creator {
+    access: Access,
+    client: Client,
+    /// The API server of each control plane.
+    api_servers: Vec<Destination>,
+}
+
+impl Creator {
+    async fn connect(server: &Server, id: &ClusterId) -> Result<Self, LinkError> {
+        let found = server.store.read(|state| {
+            let cluster = state.clusters.get(id)?;
+            let api_servers = state.joined_control_planes(id).map(|node| access::api_server(cluster, node)).collect();
+            Some((Box::new(cluster.clone()), access::destinations(state, cluster), api_servers))
+        });
+        let (cluster, destinations, api_servers) = found.ok_or(LinkError::Absent)?;
+        let access = Access::new(server, &cluster, Identity::Administrator("creating a probe Pod"))?;
+        let client = Box::pin(access.connect(destinations)).await?.api.client;
+        Ok(Self { access, client, api_servers })
+    }
+
+    async fn post(&self, resource: &str, manifest: &Value) -> Result<JsonResponse, LinkError> {
+        send(&self.client, Method::POST, &format!("/api/v1/namespaces/{PROBE_NAMESPACE}/{resource}"), manifest).await
+    }
+
+    /// Asks each API server to reach the kubelet of `node_name`, as `kubectl logs` does. Returns the error of each,
+    /// if any. An API server that the leader cannot reach is omitted.
+    async fn kubelet_errors(&self, node_name: &str) -> BTreeMap<String, Option<String>> {
+        let path = format!("/api/v1/nodes/{node_name}/proxy/healthz");
+        let ask = async |destination: &Destination| {
+            let client = self.access.client(destination.clone()).ok()?.client;
+            timeout(VERSION_TIMEOUT, object(&client, "/version")).await.ok()?.ok()?;
+            let error = raw(&client, Method::GET, &path, None).await.err();
+            Some((destination.node_name.clone(), error.map(|error| error.to_link().1)))
+        };
+        join_all(self.api_servers.iter().map(|it| Box::pin(ask(it)))).await.into_iter().flatten().collect()
+    }
+}
+
+/// Returns the UID of the probe's Node, or `None` if it does not exist.
+async fn node_uid(client: &Client, probe: &ProbePod) -> Result<Option<String>, LinkError> {
+    let node = get::<Node>(client, &format!("/api/v1/nodes/{}", probe.node_name)).await?;
+    Ok(node.map(|node| node.metadata.uid.unwrap_or_default()))
+}
+
 /// Creates a probe Pod. The status is `Failed` if authorisation or admission refuses it.
 async fn create(client: &Client, server: &Server, id: &ClusterId, probe: &ProbePod) -> Result<ProbeStatus, LinkError> {
-    let node = get::<Node>(client, &format!("/api/v1/nodes/{}", probe.node_name)).await?;
-    let Some(node) = node else { return Ok(ProbeStatus::Failed("the Node does not exist".to_owned())) };
-    let cluster = server.store.read(|state| state.clusters.get(id).cloned().map(Box::new)).ok_or(LinkError::Absent)?;
-    let creator = Box::pin(access::connect(server, &cluster, Identity::Administrator("creating a probe Pod"))).await?;
-    let path = format!("/api/v1/namespaces/{PROBE_NAMESPACE}/pods");
-    let answer = send(&creator, Method::POST, &path, &manifest(probe, node.metadata.uid.as_deref())).await?;
+    let Some(owner) = node_uid(client, probe).await? else {
+        return Ok(ProbeStatus::Failed("the Node does not exist".to_owned()));
+    };
+    let creator = Box::pin(Creator::connect(server, id)).await?;
+    let mut manifest = manifest(probe, Some(&owner));
+    if probe.tests_network {
+        let errors = json!(Box::pin(creator.kubelet_errors(&probe.node_name)).await);
+        manifest["metadata"]["annotations"] = json!({ KUBELET_ERRORS_ANNOTATION: errors.to_string() });
+    }
+    let answer = creator.post("pods", &manifest).await?;
     Ok(match answer.code {
         _ if answer.is_ok() => ProbeStatus::of(&answer.body),
         400 | 403 | 422 => ProbeStatus::Failed(answer.message()),
         _ => ProbeStatus::Pending(answer.message()),
+    })
+}
+
+/// Builds the peer. It stays during the update, in which the kubelet may restart its container.
+fn peer_manifest(probe: &ProbePod, node_uid: Option<&str>) -> Value {
+    let mut peer = manifest(probe, node_uid);
+    peer["metadata"]["name"] = format!("muster-peer-{}", probe.node_name).into();
+    peer["metadata"]["labels"][PEER_LABEL] = probe.node.as_str().into();
+    peer["spec"]["restartPolicy"] = "Always".into();
+    peer
+}
+
+/// Builds the Service of `peer`, which Kubernetes deletes with it.
+fn service_manifest(probe: &ProbePod, peer: &Pod) -> Value {
+    let (name, uid) = (or_empty(&peer.metadata.name), or_empty(&peer.metadata.uid));
+    json!({
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": {
+            "name": peer_service(uid),
+            "ownerReferences": [{ "apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid }],
+        },
+        "spec": {
+            "selector": { PEER_LABEL: probe.node.as_str() },
+            "ports": [{ "port": PEER_PORT }],
+            // A Node that is briefly not Ready must not take the endpoint away.
+            "publishNotReadyAddresses": true,
+        },
     })
 }
 

@@ -4,7 +4,7 @@
 //! The leader creates a probe Pod on the drained node. If that Pod starts, the `update-kubelet` job
 //! deletes it after the update, the leader creates it again, and the job rolls back unless it starts
 //! again. A node that is patched or upgrades by a reboot has nothing to roll back to, so its health gates
-//! wait for the second Pod instead.
+//! wait for the second Pod instead. New host settings need no drain, so their job waits for the first Pod itself.
 
 use muster_model::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, PodSelector};
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use crate::{
     NodeId, State,
     conflict::NewWork,
     message::{Message, msg},
-    record::{Cluster, Node},
+    record::{Cluster, JobKind, Node},
 };
 
 /// The result of the probe before a node's update.
@@ -41,6 +41,8 @@ pub struct ProbePod {
     pub id: u64,
     /// Whether the update waits for a [`RecordProbe`] with this Pod's result.
     pub is_pending: bool,
+    /// Whether the node's job also tests the network, for which the Pod needs a peer.
+    pub tests_network: bool,
 }
 
 impl Cycle {
@@ -69,21 +71,37 @@ impl Cycle {
 }
 
 impl Node {
-    pub(crate) fn sandbox_image(&self) -> &str {
+    /// Returns the image of the node's Pod sandboxes, or an empty string if its agent has not reported one.
+    pub fn sandbox_image(&self) -> &str {
         self.preflight.as_ref().map_or("", |report| &report.sandbox_image)
+    }
+
+    /// Returns the probe Pod that the node's cycle or its update of host settings needs now.
+    fn probe_pod(&self) -> Option<ProbePod> {
+        let pod = |id| ProbePod {
+            node: self.id.clone(),
+            node_name: self.label(),
+            image: self.sandbox_image().to_owned(),
+            id,
+            is_pending: false,
+            tests_network: true,
+        };
+        if let Some(job) = self.maintenance_job().filter(|job| job.kind == JobKind::UpdateHost) {
+            return job.argument().update_target()?.probe.then(|| pod(job.created_ms));
+        }
+        let cycle = self.maintenance.cycle.as_ref().filter(|_| self.maintenance.failure.is_none())?;
+        let tests_network = cycle.purpose == Purpose::Update && cycle.step != Step::Verifying;
+        Some(ProbePod { is_pending: cycle.awaits_probe(), tests_network, ..pod(cycle.probe_id()?) })
     }
 }
 
 impl State {
     /// Returns the probe Pods that must exist in the cluster now.
     pub fn probe_pods(&self, cluster: &Cluster) -> Vec<ProbePod> {
-        let pod = |node: &Node| {
-            let cycle = node.maintenance.cycle.as_ref().filter(|_| node.maintenance.failure.is_none())?;
-            let (id, is_pending) = (cycle.probe_id()?, cycle.awaits_probe());
-            let (node_name, image) = (node.label(), node.sandbox_image().to_owned());
-            Some(ProbePod { node: node.id.clone(), node_name, image, id, is_pending })
-        };
-        self.nodes_of(&cluster.id).filter(|_| NewWork::NodeSync.may_start(cluster, None)).filter_map(pod).collect()
+        self.nodes_of(&cluster.id)
+            .filter(|_| NewWork::NodeSync.may_start(cluster, None))
+            .filter_map(Node::probe_pod)
+            .collect()
     }
 
     /// Returns a warning if the cluster's running or last rollout updated a node without the gate.

@@ -98,3 +98,22 @@ fn snapshot_before_an_upgrade_is_pinned_until_the_next_upgrade() {
         assert_eq!(pinned.map(|it| it.number).collect::<Vec<_>>(), [expected]);
     }
 }
+
+#[test]
+fn only_the_first_node_that_gets_new_host_settings_is_probed() {
+    for (probe, expected) in [(None, [true, false]), (Some(false), [false, false])] {
+        let mut fleet = configured();
+        for machine in [4, 5] {
+            fleet.send_hello(&id(machine), OLD, |hello| hello.preflight.sandbox_image = "r/pause:3".into());
+        }
+        let mut spec = fleet.cluster().spec.clone();
+        spec.pools[1].host =
+            serde_json::from_value(serde_json::json!({ "sysctls": { "vm.swappiness": "1" } })).unwrap();
+        spec.pools[1].health_gate.probe = probe;
+        fleet.roll_out(&[spec]);
+        fleet.run();
+        let jobs = fleet.done.iter().filter(|(_, kind, _)| *kind == JobKind::UpdateHost);
+        let probed: Vec<bool> = jobs.map(|(.., argument)| argument.update_target().unwrap().probe).collect();
+        assert_eq!((probed, fleet.probes()), (expected.to_vec(), Vec::new()));
+    }
+}

@@ -5,13 +5,14 @@
 #   stale-lists      A pool's patch reaches a worker with old package lists, although the other worker has the update already.
 #   automatic-patch  The status quotes the error of an automatic patch, until its command has installed the update.
 #   mirror           A mirror that would break pulls stops at the first node.
+#   canary           Host and kubelet settings that break DNS, Services or `kubectl logs` are rolled back at the first node.
 #   overrides        A kubelet setting that a flag, another file or an edited unit overrides is refused or rolled back.
 #   resolver         The status names a resolver file that a node lacks.
 #   kubelet-client   An API server whose kubelet client certificate has no group, as newer kubeadm issues it, still serves logs.
 #   static-pod       A static Pod that mounts admin.conf gets the renewed one.
 #   serving          With serverTLSBootstrap, nodes without a declared address serve logs, and a node that would not is named.
 STANDING_CLUSTER=small
-SECTIONS=(stale-lists automatic-patch mirror overrides resolver kubelet-client static-pod serving)
+SECTIONS=(stale-lists automatic-patch mirror canary overrides resolver kubelet-client static-pod serving)
 # shellcheck source=tests/lab/apt-helpers.sh
 . "$HERE/apt-helpers.sh"
 
@@ -88,6 +89,34 @@ test_mirror() {
   roll_out
 }
 
+test_canary() {
+  local name key=net.bridge.bridge-nf-call-iptables
+  probe_lines() { for name in n2 n3; do muster logs "$name"; done | grep -F '[probe]' | tail -n "$1"; } # COUNT
+  sysctl_values() { for name in n2 n3; do on "$name" "cat /proc/sys/${key//.//}"; done | xargs; }
+  leftovers() { kubectl -n kube-system get pods,services -o name | grep -E 'muster-(probe|peer)' || true; }
+  kubectl -n kube-system patch deployment coredns -p '{ "spec": { "template": { "spec": { "nodeSelector": { "kubernetes.io/hostname": "n1" } } } } }'
+  kubectl -n kube-system rollout status deployment/coredns --timeout 2m
+
+  edit_spec 'pool("worker"; .host.sysctls[$key] = 0)' --arg key "$key"
+  check_fails "a sysctl that breaks Services stops the rollout" apply_file --yes --wait --timeout 4m
+  check_output 'a Service with an endpoint on the same node fails' 'has its previous settings'
+  check "no worker has it" "$(sysctl_values)" "1 1"
+  edit_spec 'pool("worker"; .host.sysctls = { "net.core.somaxconn": 777 })'
+  check_succeeds "a harmless one is rolled out" apply_file --yes --wait --timeout 4m
+  check "after all checks have run on one node" "$(probe_lines 99 | grep -c 'not run' || true) $(probe_lines 99 | grep -o 'passed: .*' | sort -u | wc -l)" "0 5"
+
+  edit_spec 'pool("worker"; .kubelet.clusterDNS = ["10.96.0.99"])'
+  check_fails "a wrong DNS server stops the rollout" apply_file --yes --wait --timeout 5m
+  check_output 'a DNS lookup from a Pod fails: .* at 10.96.0.99' 'previous files were restored'
+  edit_spec 'pool("worker"; .kubelet = { address: "127.0.0.1" })'
+  check_fails "a kubelet that the API server cannot reach stops the rollout" apply_file --yes --wait --timeout 5m
+  check_output 'from the API server on n1 to the kubelet fails: .*refused' 'previous files were restored'
+  revert_file
+  roll_out
+  check_eventually 30 "no probe Pod or Service is left" "" leftovers
+  kubectl -n kube-system rollout undo deployment/coredns
+}
+
 test_overrides() {
   local name unit=/etc/systemd/system/kubelet.service.d/99-lab.conf
   on n2 'echo KUBELET_EXTRA_ARGS=--max-pods=120 >/etc/default/kubelet; systemctl restart kubelet'
@@ -160,13 +189,13 @@ test_serving() {
   check_fails "the rollout stops there" apply_file --yes --wait --timeout 8m
   check_output 'n3.*gets no serving certificate' 'previous files were restored'
   for name in n1 n2 n3; do check_eventually 30 "$name serves the API server" ok serves "$name"; done
-  check_succeeds "the control plane has a certificate for the endpoint's address" on n1 'test -s /var/lib/kubelet/pki/kubelet-server-current.pem'
 
   declare_n3 "$address"
   apply_file --yes
   muster node retry n3
   wait_until_ready
   check_eventually 30 "n3 serves with its declared address" ok serves n3
+  check_succeeds "the control plane has a certificate for the endpoint's address" on n1 'test -s /var/lib/kubelet/pki/kubelet-server-current.pem'
 
   declare_n3 ""
   apply_file --yes

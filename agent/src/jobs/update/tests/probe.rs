@@ -50,3 +50,20 @@ async fn server_tls_bootstrap_is_rolled_back_unless_the_kubelet_gets_a_serving_c
         assert_eq!(host.world().file(SETTINGS).contains("serverTLSBootstrap"), is_signed);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn check_that_passed_before_an_update_must_pass_after_it_and_after_its_retry() {
+    let (host, _) = mk_adopted();
+    host.world().probe_uid = 1;
+    let generation = Generation { number: 1, pool: json!({ "port": 1 }), probe: true, ..Generation::default() };
+    // The second time, the fault has outlasted the rollback.
+    for cause in ["port", ""] {
+        host.world().breaks_kubelet_api = Some(cause);
+        let message = generation.run(&host, UpdateKubelet).await.unwrap_err().message;
+        let expected = "a request from the API server on cp1 to the kubelet fails: tls: internal error";
+        assert!(message.contains(expected) && message.contains("were restored"), "{message}");
+    }
+    host.world().breaks_kubelet_api = None;
+    generation.run(&host, UpdateKubelet).await.unwrap();
+    assert!(!host.exists("/etc/kubernetes/muster/probe.json"));
+}

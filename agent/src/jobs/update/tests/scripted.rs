@@ -153,6 +153,9 @@ pub(super) struct World {
     pub(super) probe_uid: u32,
     /// A kubelet version or text in the kubelet's configuration with which no new Pod starts.
     pub(super) starts_no_pods: Option<&'static str>,
+    /// A kubelet version or text in the kubelet's configuration with which the API server on `cp1` does not reach the
+    /// kubelet. That on `cp2` never does.
+    pub(super) breaks_kubelet_api: Option<&'static str>,
     /// How often the running kubelet has started each static Pod again. `None` if no Pod may be
     /// terminated while the kubelet runs.
     pub(super) restarts_in_place: Option<BTreeMap<&'static str, i32>>,
@@ -333,7 +336,12 @@ impl World {
                 let kubelet = self.file(SETTINGS) + self.kubelet.as_deref().unwrap_or_default();
                 let runs = self.probe_uid == 1 || self.starts_no_pods.is_none_or(|text| !kubelet.contains(text));
                 let status = json!({ "containerStatuses": [{ "state": { "running": runs.then(|| json!({})) } }] });
-                let pod = json!({ "metadata": { "name": "probe", "uid": self.probe_uid }, "status": status });
+                let error =
+                    self.breaks_kubelet_api.filter(|text| kubelet.contains(text)).map(|_| "tls: internal error");
+                let annotations =
+                    json!({ "muster/kubelet-errors": json!({ "cp1": error, "cp2": "refused" }).to_string() });
+                let metadata = json!({ "name": "probe", "uid": self.probe_uid, "annotations": annotations });
+                let pod = json!({ "metadata": metadata, "status": status });
                 Some(json!({ "items": Vec::from_iter((self.probe_uid > 0).then_some(pod)) }))
             }
             ("GET", _) if path.starts_with("/api/v1/pods?resourceVersion=0") => {
