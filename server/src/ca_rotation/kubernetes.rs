@@ -103,7 +103,10 @@ impl StrandedNodes {
         if names.is_empty() {
             return Ok(());
         }
-        Err(format!("these Nodes lack the new keys, and were not confirmed: {}", list_names(&names)))
+        Err(format!(
+            "these Nodes lacked the new keys when they were checked, and were not confirmed: {}",
+            list_names(&names)
+        ))
     }
 }
 

@@ -12,6 +12,7 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     ClusterId, State,
+    conflict::OpenWork,
     operation::Kind,
     power::{Task, record::PowerStep},
     record::{Cluster, Node, Operation, OperationStep, Outcome, StepProgress},
@@ -202,7 +203,7 @@ impl<'a> Renderer<'a> {
         wire.waits = tasks.into_iter().take(LISTED_WAITS_MAX).filter_map(status).collect();
     }
 
-    fn statuses(&self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
+    fn statuses(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
         let steps = Steps::new(self.state, cluster, self.now_ms);
         let status = |node: &Node| Some((node.label(), steps.status(operation, node)?));
         // Explaining why a node has not begun may count its whole pool.
@@ -223,12 +224,32 @@ impl<'a> Renderer<'a> {
             }
             wire.waits.extend((wire.waits.len() < LISTED_WAITS_MAX).then(|| format!("{name}: {text}")));
         }
+        let all = self.maintenance(cluster);
+        if wire.stopped.is_empty() && !all.stopped.is_empty() && steps.is_held_back(operation) {
+            (wire.stopped, wire.next) = (all.stopped, all.next);
+        }
     }
 }
 
-/// Returns the cluster's first operation that has stopped without stopping its other maintenance.
-pub(crate) fn stopped_alone(state: &State, cluster: &ClusterId, now_ms: u64) -> Option<Wire> {
+/// Work that continues only after a user's command.
+pub(crate) struct StoppedWork {
+    /// What has stopped, and why.
+    pub reason: String,
+    /// The commands that continue or end it.
+    pub next: String,
+}
+
+/// Returns the cluster's first work that has stopped without stopping its other maintenance.
+pub(crate) fn stopped_alone(state: &State, cluster: &Cluster, now_ms: u64) -> Option<StoppedWork> {
     let mut renderer = Renderer::new(state, now_ms);
-    let open = state.open_operations(cluster).filter(|it| it.kind.job().is_some() || it.kind == Kind::CaRotation);
-    open.filter_map(|operation| renderer.render(operation)).find(|operation| !operation.stopped.is_empty())
+    let open = state.open_operations(&cluster.id).filter(|it| it.kind.job().is_some() || it.kind == Kind::CaRotation);
+    let stopped = open.filter_map(|operation| renderer.render(operation)).find(|it| !it.stopped.is_empty());
+    if let Some(operation) = stopped {
+        return Some(StoppedWork { reason: operation.stopped, next: operation.next });
+    }
+    // The keys stay as they are when the rotation's operation is cancelled or aborted.
+    OpenWork::StoppedRotation.is_open(cluster, None).then(|| StoppedWork {
+        reason: "the CA rotation is unfinished, so upgrades and configuration changes are refused".to_owned(),
+        next: format!("`muster cluster rotate-ca {}`", cluster.spec.name),
+    })
 }

@@ -7,8 +7,9 @@ use std::{
 };
 
 use muster_state::{
-    Message, NodeId, State,
-    disruption::Disruption,
+    Blocker, Message, NodeId, State,
+    conflict::OpenWork,
+    disruption::{Disruption, PoolUsage, Rule, rules},
     message::{ToMessage as _, msg},
     nodes::control_planes::why_unable,
     operation::Kind,
@@ -251,6 +252,59 @@ impl<'a> Steps<'a> {
                 .or_else(|| self.job_wait(operation, target, node))?,
         };
         Some((why, false))
+    }
+
+    /// Checks whether `operation` can continue only after a running rollout has ended, or after a user has dealt with
+    /// the failed maintenance of other nodes.
+    #[must_use]
+    pub fn is_held_back(&self, operation: &Operation) -> bool {
+        let has_failed = |node: &&Node| node.maintenance.failure.is_some();
+        let failed: Vec<&Node> = self.state.nodes_of(&self.cluster.id).filter(has_failed).collect();
+        let pools = self.state.pool_usage(self.cluster);
+        let mut is_held_back = false;
+        for node in self.state.pending_nodes(operation) {
+            let Some(step) = operation.step_of(&node.id) else { return false };
+            if node.open_jobs().any(|job| job.is_step_job(step.job())) {
+                return false;
+            }
+            let awaits_rollout = matches!(
+                step.work().holder(self.cluster, Some(node)),
+                Some(OpenWork::Upgrade | OpenWork::ConfigurationChange | OpenWork::RotationPass)
+            );
+            if awaits_rollout || self.awaits_failed_node(operation, node, &failed, &pools) {
+                is_held_back = true;
+            } else if self.canary_wait(operation, node).is_none() {
+                return false;
+            }
+        }
+        is_held_back
+    }
+
+    /// Checks whether the `failed` nodes alone make the policy hold back the next job of `operation` on `node`.
+    fn awaits_failed_node(&self, operation: &Operation, node: &Node, failed: &[&Node], pools: &[PoolUsage]) -> bool {
+        let Self { state, cluster, now_ms, .. } = *self;
+        let Some(target) = operation.targets.get(&node.id) else { return false };
+        let Some(OperationStep::Job(job)) = target.step() else { return false };
+        let Some(disruption) = Disruption::of(job) else { return false };
+        let overrides = state.readiness(cluster, node).overrides(disruption, operation.overrides(target));
+        let others = || failed.iter().filter(|other| other.id != node.id);
+        let pool = cluster.pool_index(node);
+        rules(disruption, &overrides).any(|rule| match rule {
+            Rule::Concurrency if !node.is_control_plane() => {
+                let mut usage = PoolUsage { budget: pools.get(pool).map_or(0, |it| it.budget), ..PoolUsage::default() };
+                for other in others().filter(|other| cluster.pool_index(other) == pool) {
+                    usage.add(cluster.availability(other));
+                }
+                usage.in_maintenance >= usage.budget
+            }
+            Rule::Domain => others()
+                .any(|other| cluster.domain_of(other) != cluster.domain_of(node) && state.holds_domain(cluster, other)),
+            Rule::Quorum => match state.violation(rule, cluster, Some(node), now_ms) {
+                Some(Blocker::Busy(name, _) | Blocker::Down(name, _)) => others().any(|other| other.label() == name),
+                _ => false,
+            },
+            _ => false,
+        })
     }
 
     fn canary_wait(&self, operation: &Operation, node: &Node) -> Option<Message> {

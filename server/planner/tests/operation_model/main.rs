@@ -21,6 +21,7 @@ mod printed;
 mod recovery;
 mod restore;
 mod rules;
+mod stopped;
 mod user;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -42,7 +42,7 @@ fn precedes_removal(node: &Node, step: OperationStep) -> bool {
 
 impl OperationStep {
     /// Returns the step's row of the conflict table.
-    pub(crate) const fn work(self) -> NewWork {
+    pub const fn work(self) -> NewWork {
         match self {
             Self::Cycle(_) => NewWork::DrainedJob,
             Self::Job(kind) if Disruption::of(kind).is_some() => NewWork::NodeJob,
