@@ -11,6 +11,9 @@ use tempfile::TempDir;
 use crate::process::{Process, command, tail, tool};
 use crate::{MEDIUM_TIMEOUT, eventually};
 
+/// The flags of a listening socket in `/proc/net/unix` (`proc_net(5)`).
+const LISTENING: &str = "00010000";
+
 /// A software TPM. Dropping it kills the swtpm process.
 #[derive(Debug)]
 pub struct Swtpm {
@@ -70,8 +73,16 @@ impl Swtpm {
         swtpm.args(["--log", &format!("file={},level=2", log.display())]);
         swtpm.args(options).arg(format!("type=unixio,path={}", self.socket()));
         self.process = Some(Process::start(swtpm, "", &log)?);
-        let listens = || fs::metadata(self.socket()).map(drop).map_err(|_| tail(&log));
-        eventually("the socket of swtpm", MEDIUM_TIMEOUT, listens)
+        eventually("the socket of swtpm", MEDIUM_TIMEOUT, || {
+            self.is_listening().then_some(()).ok_or_else(|| tail(&log))
+        })
+    }
+
+    /// Checks whether the socket accepts connections. Its file exists before it does, and swtpm serves only one
+    /// client at a time.
+    fn is_listening(&self) -> bool {
+        let sockets = fs::read_to_string("/proc/net/unix").unwrap_or_default();
+        sockets.lines().any(|line| line.ends_with(&self.socket()) && line.split_whitespace().nth(3) == Some(LISTENING))
     }
 
     /// Suspends the TPM if `hangs` is true, and resumes it otherwise.

@@ -64,7 +64,9 @@ pub(super) fn answer(
         }
         _ if path.starts_with("/apis/apps/") && method == Method::GET => found(fake_api.get(collection, name)),
         _ if collection.ends_with("/pods") && method == Method::DELETE => found(fake_api.remove(PODS, name)),
-        "muster:controller" | "muster-controller" if method == Method::GET => admin(fake_api, method, path, body),
+        "muster:controller" | "muster-controller" | "kubeadm:apiserver-kubelet-client" if method == Method::GET => {
+            admin(fake_api, method, path, body)
+        }
         _ if method == Method::GET && JOIN_OBJECTS.iter().any(|prefix| name.starts_with(prefix)) => {
             admin(fake_api, method, path, body)
         }
