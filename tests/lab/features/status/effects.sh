@@ -114,7 +114,8 @@ test_canary() {
   revert_file
   roll_out
   check_eventually 30 "no probe Pod or Service is left" "" leftovers
-  kubectl -n kube-system rollout undo deployment/coredns
+  # Reverting the patch would leave kubectl as the field's manager, which counts as drift.
+  on n1 'kubeadm upgrade node phase addon coredns'
 }
 
 test_overrides() {
