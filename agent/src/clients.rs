@@ -17,7 +17,7 @@ use muster_model::etcd::EtcdReport;
 
 use crate::host::Host;
 use crate::report::{EtcdMembers, Failure};
-use api::{Request, Response};
+use api::{KubeletListener, Request, Response};
 use etcd::EtcdError;
 
 /// A [`Host`] that also reaches its cluster's API server and etcd, with the credentials on its disk.
@@ -29,6 +29,11 @@ pub trait ClusterHost: Host {
     /// HTTP error statuses are returned as responses. Times out after 15 seconds.
     async fn api_request(&self, kubeconfig: &str, _request: &Request) -> Result<Response, Failure> {
         Err(Failure::untouched(Cause::ApiServerUnreachable, format!("no route to the server of {kubeconfig}")))
+    }
+
+    /// Requests `/configz` from the local kubelet, as its own Node. HTTP error statuses are returned as responses.
+    async fn kubelet_configuration(&self, _listener: &KubeletListener) -> Result<Response, String> {
+        Err("this machine has no kubelet".to_owned())
     }
 
     /// Returns the revision of the local etcd member.

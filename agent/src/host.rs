@@ -405,6 +405,12 @@ pub trait Host: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns the words of a process's `/proc/PID/{name}`, such as `cmdline` or `environ`. Returns `None` if the
+    /// process has exited.
+    fn process_words(&self, _pid: i32, _name: &str) -> Option<Zeroizing<Vec<String>>> {
+        None
+    }
+
     /// Sends SIGTERM to a static Pod's process, or SIGKILL if `kill` is set. A process that has
     /// already exited is not an error.
     fn end_pod_process(&self, _process: &PodProcess, _kill: bool) -> io::Result<()> {
@@ -472,6 +478,11 @@ pub trait Host: Send + Sync + 'static {
     /// all processes.
     fn is_running(&self, _program: &str) -> bool {
         false
+    }
+
+    /// Returns the ID of the process that [`Self::is_running`] finds.
+    fn process_id(&self, _program: &str) -> Option<i32> {
+        None
     }
 
     /// Returns the arguments of the process that [`Self::is_running`] finds, separated by spaces.

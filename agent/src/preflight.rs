@@ -30,7 +30,7 @@ pub(crate) fn save_requirements(state_dir: &Path, requirements: &Requirements) {
 /// Returns the preflight warning that a joined node's kubelet is not running.
 pub(crate) fn kubelet_down() -> Finding {
     let message = "the kubelet is not running".to_owned();
-    Finding { check: KUBELET_DOWN.to_owned(), message, fatal: false }
+    Finding { check: KUBELET_DOWN.to_owned(), message, fatal: false, ..Finding::default() }
 }
 
 /// The progress of this machine's join, according to its journal.

@@ -1,6 +1,7 @@
 //! Domain types for the job reports that the agent sends to a server.
 
 use muster_model::Cause;
+use muster_model::job::Effect;
 use muster_model::maintenance::patch::PatchResult;
 use serde::{Deserialize, Serialize};
 
@@ -148,6 +149,9 @@ pub struct Observations {
     /// The result of `prepare-patch` or `patch`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patch: Option<Box<PatchResult>>,
+    /// The effect that the running system has shown. It is checked when the job ends, and is not reported.
+    #[serde(skip)]
+    pub effect: Option<Effect>,
 }
 
 /// The result of a job.

@@ -410,7 +410,10 @@ impl Session {
             JobEvent::Ended(key, outcome, elapsed_ms) => {
                 self.stops.remove(&key);
                 self.update.end_job(&key);
-                let outcome = self.unless_interrupted(&key, outcome);
+                let mut outcome = self.unless_interrupted(&key, outcome);
+                if let JobResult::Succeeded(seen) = &mut outcome {
+                    seen.effect.take().into_iter().for_each(|effect| self.on_effect(effect));
+                }
                 // Send the step's output before its result.
                 if let Some(link) = &self.link {
                     self.lines.send(link);

@@ -8,13 +8,14 @@ use std::{env, error::Error, path::PathBuf};
 
 use prost_build::{Service, ServiceGenerator};
 
-const FILES: [&str; 15] = [
+const FILES: [&str; 16] = [
     "muster/enrolment/v1/sign_in.proto",
     "muster/enrolment/v1/enrolment.proto",
     "muster/join/v1/join.proto",
     "muster/admin/v1/cluster.proto",
     "muster/admin/v1/node.proto",
     "muster/admin/v1/power.proto",
+    "muster/admin/v1/problem.proto",
     "muster/admin/v1/token.proto",
     "muster/admin/v1/job.proto",
     "muster/admin/v1/operation.proto",

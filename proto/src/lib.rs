@@ -35,6 +35,7 @@ mod codec;
 mod etcd_report;
 mod job_input;
 mod json;
+mod problem;
 mod redacted;
 mod service;
 mod timestamp;
@@ -45,6 +46,7 @@ pub use admin_client::AdminClient;
 pub use codec::decode_bounded;
 pub use job_input::{convert, decode_argument, encode_argument};
 pub use json::{FactsJson, Json, PreflightJson, Struct};
+pub use problem::{Fix, fix_sentence};
 pub use service::RpcFuture;
 pub use verdict::MachineState;
 

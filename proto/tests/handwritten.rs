@@ -22,13 +22,9 @@ fn request_is_decoded_unchanged_or_refused_wherever_its_reads_run_out() {
 
 #[test]
 fn commands_are_kept_apart_from_prose() {
-    let fix = "`uptime`; on the machine: `df -h`, `df -i`; otherwise wait.";
-    let problem = Problem::new(Kind::Failed, "", "", "", fix);
-    let steps: Vec<_> = problem.fix.iter().map(|step| (step.text.as_str(), step.commands.join("|"))).collect();
-    assert_eq!(
-        steps,
-        [("", "uptime".into()), ("on the machine", "df -h|df -i".into()), ("otherwise wait", String::new())]
-    );
+    let fix = muster_proto::fix!["" => "uptime"; "on the machine" => "df -h", "df -i"; "otherwise wait"];
+    let problem = Problem::of(Kind::Failed, "it is full").with_fix(fix);
     assert_eq!(problem.fix_line(), "uptime; on the machine: df -h; df -i; otherwise wait");
-    assert_eq!(Problem::new(Kind::Failed, "", "", "", "").fix, []);
+    let sentence = "it is full: of logs; `uptime`; on the machine: `df -h`, `df -i`; otherwise wait";
+    assert_eq!(problem.because("of logs").to_string(), sentence);
 }

@@ -14,13 +14,6 @@ PKI=/etc/kubernetes/pki
 rotate() { timeout 20m "$HERE/node.sh" exec s1 muster cluster rotate-ca lab --yes "$@"; }
 key_digests() { local name; for name in "${PLANES[@]}"; do node exec "$name" sh -c "cd $PKI; cat ./*ca.crt etcd/ca.crt sa.pub | sha256sum"; done | uniq; }
 
-# Gives the observer the current CAs and a new token, as a user must before the old keys are distrusted.
-refresh_observer() {
-  node exec n1 cat $PKI/ca.crt >"$WORK/ca.crt"
-  kubectl -n observer create token observer --duration 24h >"$WORK/token"
-  mv "$WORK"/{ca.crt,token} "$WORK/observer/"
-}
-
 # Copies a credential from each of the four keys into a directory of WORK. `check_rotated` tries those named retired-*.
 save_credentials() { # NAME
   mkdir -p "$WORK/$1"

@@ -3,6 +3,7 @@
 
 mod https;
 mod kubeconfig;
+mod kubelet;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +17,8 @@ use crate::report::{Failure, NodeObservation, Tristate};
 
 pub(crate) use https::send;
 pub(crate) use kubeconfig::{certificates, server_address, with_server};
+pub use kubelet::KubeletListener;
+pub(crate) use kubelet::kubelet_configuration;
 
 /// Path of the admin kubeconfig on a control-plane node. It points to the control plane endpoint.
 pub const ADMIN: &str = "/etc/kubernetes/admin.conf";

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use muster_model::etcd::EtcdReport;
 
 use super::ClusterHost;
-use super::api::{self, Request, Response};
+use super::api::{self, KubeletListener, Request, Response};
 use super::etcd::{self, EtcdError};
 use crate::host::RealHost;
 use crate::report::{EtcdMembers, Failure};
@@ -13,6 +13,10 @@ use crate::report::{EtcdMembers, Failure};
 impl ClusterHost for RealHost {
     async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
         api::send(self, kubeconfig, None, request).await
+    }
+
+    async fn kubelet_configuration(&self, listener: &KubeletListener) -> Result<Response, String> {
+        api::kubelet_configuration(self, listener).await
     }
 
     async fn etcd_revision(&self) -> Result<u64, EtcdError> {

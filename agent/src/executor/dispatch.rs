@@ -1,10 +1,12 @@
 //! Passes each job on a real machine to its feature, and cleans up after an earlier run of the agent.
 
+use muster_model::{Cause, JobArgument};
+
 use crate::instruction::JobKind;
 use crate::jobs::deadline::Deadline;
-use crate::jobs::kubeadm::{Kubeadm, cni_state, kubelet_certificate};
+use crate::jobs::kubeadm::{Kubeadm, cni_state, kubelet_certificate, resolver};
 use crate::jobs::virtual_ip::{self, preflight};
-use crate::jobs::{Job, JobReporter, etcd_backup, failed, host_settings, os_install, reboot, update};
+use crate::jobs::{Job, JobReporter, etcd_backup, failed, host_settings, os_install, update};
 use crate::report::JobResult;
 
 impl Kubeadm {
@@ -15,14 +17,28 @@ impl Kubeadm {
         if kind.begins_join() || kind == JobKind::Restore {
             virtual_ip::allow(host);
         }
+        // In a restore, the leader observes that the restarted kubelet has registered again.
+        let effect = kind.effect().filter(|_| !matches!(job.argument, JobArgument::Restore(_)));
         let (deadline, stop) = (Deadline::of(&job, reporter), job.stop.clone());
-        let outcome = deadline.enforce(&stop, Box::pin(self.dispatch(job, reporter))).await;
+        let work = Box::pin(self.dispatch(job, reporter));
+        let outcome = if resolver::may_be_inherited_by(kind) {
+            deadline.enforce(&stop, Box::pin(resolver::provide_during(host, reporter, work))).await
+        } else {
+            deadline.enforce(&stop, work).await
+        };
         // A snapshot runs beside other jobs. A reboot job is stopped when the machine shuts down.
         let is_concurrent = kind.is_read_only() || kind == JobKind::TakeSnapshot;
         if !(is_concurrent || (kind == JobKind::Reboot && outcome == JobResult::Stopped)) {
             virtual_ip::resume(host);
         }
         match outcome {
+            JobResult::Succeeded(seen) if seen.effect != effect => {
+                failed(Cause::Unknown, format!("{kind} has ended without observing its effect: report this as a bug"))
+            }
+            JobResult::Succeeded(seen) => {
+                seen.effect.into_iter().for_each(|effect| reporter.line(format!("[observe] {effect}")));
+                JobResult::Succeeded(seen)
+            }
             JobResult::Failed(failure) if !kind.is_read_only() => {
                 JobResult::Failed(Box::pin(self.explain(failure)).await)
             }
@@ -51,7 +67,7 @@ impl Kubeadm {
             JobKind::UpdateControlPlanePki | JobKind::UpdateKubeletPki => {
                 Box::pin(self.update_pki(&job, reporter)).await
             }
-            JobKind::UpgradeAgent => failed(muster_model::Cause::Interrupted, "only a session can upgrade its agent"),
+            JobKind::UpgradeAgent => failed(Cause::Interrupted, "only a session can upgrade its agent"),
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => Box::pin(self.renew_certificates(&job, reporter)).await,
             JobKind::ReissueKubeletCertificate => Box::pin(self.reissue_kubelet_certificate(&job, reporter)).await,
@@ -63,11 +79,11 @@ impl Kubeadm {
                 self.restore(&job, reporter).await
             }
             JobKind::DiscardRestore => Box::pin(self.discard_restore(&job, reporter)).await,
-            JobKind::RestartKubelet if job.argument == muster_model::JobArgument::None => {
+            JobKind::RestartKubelet if job.argument == JobArgument::None => {
                 Box::pin(self.restart_kubelet(&job, reporter)).await
             }
             JobKind::RestartKubelet => self.register_again(&job).await,
-            JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
+            JobKind::Reboot => Box::pin(self.reboot(&job, reporter)).await,
             JobKind::PreparePatch | JobKind::Patch => Box::pin(self.patch(&job, reporter)).await,
             JobKind::InstallSoftware => Box::pin(self.install(&job, reporter)).await,
             JobKind::PrepareHost | JobKind::UpdateHost => Box::pin(self.update_host(&job, reporter)).await,

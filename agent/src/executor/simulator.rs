@@ -166,7 +166,7 @@ impl SimulatedMachine for Simulator {
         if self.has_fault(&check) {
             report.kubeadm_version.clear();
             let message = "kubeadm is not on this machine: install it".to_owned();
-            report.findings.push(Finding { check, message, fatal: true });
+            report.findings.push(Finding { check, message, fatal: true, ..Finding::default() });
         }
         if joined && self.has_fault(KUBELET_DOWN) {
             report.findings.push(kubelet_down());

@@ -13,6 +13,7 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use zeroize::Zeroizing;
 
 use super::output_cache::{OutputCache, is_cacheable};
 use super::{
@@ -266,6 +267,11 @@ impl Host for RealHost {
         static_pods::find(programs)
     }
 
+    fn process_words(&self, pid: i32, name: &str) -> Option<Zeroizing<Vec<String>>> {
+        let content = Zeroizing::new(fs::read(format!("/proc/{pid}/{name}")).ok().filter(|it| !it.is_empty())?);
+        Some(Zeroizing::new(content.split(|byte| *byte == 0).map(|it| String::from_utf8_lossy(it).into()).collect()))
+    }
+
     fn end_pod_process(&self, process: &PodProcess, kill: bool) -> io::Result<()> {
         static_pods::terminate(process, kill)
     }
@@ -324,8 +330,12 @@ impl Host for RealHost {
         process::find_on_host(program).is_some()
     }
 
+    fn process_id(&self, program: &str) -> Option<i32> {
+        process::find_on_host(program).map(|pid| pid.as_raw_nonzero().get())
+    }
+
     fn command_line(&self, program: &str) -> Option<String> {
-        let arguments = fs::read(format!("/proc/{}/cmdline", process::find_on_host(program)?.as_raw_nonzero())).ok()?;
+        let arguments = fs::read(format!("/proc/{}/cmdline", self.process_id(program)?)).ok()?;
         Some(String::from_utf8_lossy(&arguments).replace('\0', " "))
     }
 

@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 use crate::clients::api::{self, KUBELET, Request};
 use crate::host::content::{read_content, read_text};
 use crate::host::static_pods::{ETCD, PODS};
-use crate::host::{Host, commands};
+use crate::host::{Host, PodProcess, commands};
 use crate::instruction::JobKind;
 use crate::jobs::configuration::Scope;
 use crate::jobs::configuration::render::WORK;
@@ -24,9 +24,10 @@ use crate::jobs::kubeadm::certificates::{self, CA, LEAVES, Leaf, PKI, first_bloc
 use crate::jobs::kubeadm::existing_node::CA_FILE;
 use crate::jobs::kubeadm::{Kubeadm, kubelet_certificate};
 use crate::jobs::update::change::Change;
+use crate::jobs::update::effects::Goal;
 use crate::jobs::update::health::Awaited;
 use crate::jobs::update::{READY_TIMEOUT, Upgrade, renewal, take_over};
-use crate::jobs::{Job, JobReporter, done, failed, write_failure};
+use crate::jobs::{Job, JobReporter, failed, write_failure};
 use crate::report::{JobResult, Observations};
 use files::{CLIENT_DATA, DesiredPki, Field, embed, embedded};
 
@@ -55,19 +56,23 @@ impl Upgrade<'_> {
         pki.check_not_stale(self.host)?;
         self.phase("certificates");
         let (own, Revisions { control_plane, kubelet }) = (certificates::revisions(self.host), pki.update.revisions);
-        let (restarted, loaded) = if self.job.kind == JobKind::UpdateControlPlanePki {
-            let restarted = Box::pin(self.update_control_plane_pki(&pki)).await?;
+        let (observed, restarted, loaded) = if self.job.kind == JobKind::UpdateControlPlanePki {
+            let (restarted, old) = Box::pin(self.update_control_plane_pki(&pki)).await?;
+            let observed = Box::pin(self.observe(Goal::ControlPlaneKeys(&old))).await?;
             Box::pin(self.restart_added_pods(&pki)).await?;
-            (restarted, Revisions { control_plane, ..own })
+            (observed, restarted, Revisions { control_plane, ..own })
         } else {
+            let old = self.host.process_id("kubelet");
             Box::pin(self.update_kubelet_pki(&pki)).await?;
-            ("kubelet".to_owned(), Revisions { kubelet, ..own })
+            let observed = Box::pin(self.observe(Goal::Kubeconfig(old))).await?;
+            (observed, "kubelet".to_owned(), Revisions { kubelet, ..own })
         };
         files::record(self.host, loaded)?;
-        Ok(done(format!("the node has the cluster's current keys; restarted: {restarted}")))
+        Ok(observed.done(format!("the node has the cluster's current keys; restarted: {restarted}")))
     }
 
-    async fn update_control_plane_pki(&self, pki: &DesiredPki<'_>) -> Result<String, JobResult> {
+    /// Returns the names of the restarted components, and their earlier processes.
+    async fn update_control_plane_pki(&self, pki: &DesiredPki<'_>) -> Result<(String, Vec<PodProcess>), JobResult> {
         let (host, mut change) = (self.host, Change::keeping_baseline(self.host, Scope::ControlPlane));
         self.check_processes_visible(&PODS)?;
         let reissued = Box::pin(self.reissue_leaves(pki, &mut change)).await;
@@ -78,7 +83,7 @@ impl Upgrade<'_> {
             signer::suspend(host, &mut change);
         }
         if change.files.is_empty() && pki.update.has_overlap {
-            return Ok(change.describe_restarts());
+            return Ok((change.describe_restarts(), Vec::new()));
         }
         pki.check_control_plane(host)?;
         // Components reload some of these files, but only a restart tests them on new connections.
@@ -93,12 +98,7 @@ impl Upgrade<'_> {
             let restarted = Box::pin(self.apply_without_rollback(&change)).await?;
             Box::pin(self.poll_static_pods(restarted.logs, Awaited::Running(&change.pods))).await?;
         }
-        match host.pod_processes(&names).into_iter().find(|process| before.contains(process)) {
-            Some(old) => {
-                Err(failed(Cause::ControlPlaneUnhealthy, format!("{} did not restart: reboot the node", old.program)))
-            }
-            None => Ok(summary),
-        }
+        Ok((summary, before))
     }
 
     async fn restart_added_pods(&self, pki: &DesiredPki<'_>) -> Result<(), JobResult> {

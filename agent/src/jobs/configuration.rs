@@ -12,6 +12,7 @@ pub(super) mod kubelet_overrides;
 pub(crate) mod manifest;
 pub(super) mod render;
 pub(crate) mod report;
+pub(super) mod running;
 pub(super) mod sans;
 pub(super) mod transaction;
 

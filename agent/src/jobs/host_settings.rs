@@ -21,17 +21,19 @@ use zeroize::Zeroizing;
 use crate::clients::api::{self, Request};
 use crate::host::content::{file_sha256, read_text, sha256};
 use crate::instruction::JobKind;
-use crate::jobs::configuration::host::{HostRecord, OwnFile, OwnSysctl, RECORD, Subsystem};
+use crate::jobs::configuration::host::{HostRecord, OwnFile, OwnSysctl, RECORD, SYSCTL_FILE, Subsystem};
 use crate::jobs::configuration::host::{missing_packages, read_sysctl, sysctl_path};
 use crate::jobs::kubeadm::Kubeadm;
 use crate::jobs::update::Upgrade;
+use crate::jobs::update::effects::Goal;
 use crate::jobs::update::runtime::SOCKET;
-use crate::jobs::{Job, JobReporter, configuration, done, failed, map_failure_message, write_failure};
+use crate::jobs::{Job, JobReporter, configuration, failed, map_failure_message, write_failure};
 use crate::report::{JobResult, MESSAGE_BYTES_MAX, Observations, clip};
 
 const MODULES_FILE: &str = "/etc/modules-load.d/muster-host.conf";
-/// The name sorts after those of distributions and of `install-software`, so that these values win.
-const SYSCTL_FILE: &str = "/etc/sysctl.d/99-zz-muster-host.conf";
+/// The prefixes of the sysctls that exist only while a module is loaded, each with that module.
+const MODULES_OF_SYSCTLS: [(&str, &str); 3] =
+    [("net.bridge.", "br_netfilter"), ("net.netfilter.nf_conntrack", "nf_conntrack"), ("net.ipv4.vs.", "ip_vs")];
 /// The first line of each file that allows comments.
 const HEADER: &str = "# Written by Muster from the host settings of the cluster file.\n";
 /// How long a node that reached its API server before a change may fail to reach it afterwards.
@@ -123,13 +125,15 @@ impl Upgrade<'_> {
         Box::pin(self.record_probe_baseline()).await?;
         self.phase("host");
         let (previous, was_interrupted) = (record.applied.clone(), record.is_unfinished);
-        let mut outcome = Box::pin(self.converge(&mut record, &desired, Direction::Forward)).await;
-        if outcome.is_ok() && had_api {
-            outcome = self.await_api().await;
-        }
-        if outcome.is_ok() {
-            outcome = Box::pin(self.pass_probe_gate()).await;
-        }
+        let outcome = async {
+            Box::pin(self.converge(&mut record, &desired, Direction::Forward)).await?;
+            let observed = Box::pin(self.observe(Goal::HostSettings(&desired.settings))).await?;
+            if had_api {
+                self.await_api().await?;
+            }
+            Box::pin(self.pass_probe_gate()).await.map(|()| observed)
+        };
+        let outcome = Box::pin(outcome).await;
         if let Err(JobResult::Failed(failure)) = outcome {
             self.reporter.line("[host] rolling back".to_owned());
             let is_untouched = !was_interrupted && record.needs_runtime_restart && self.host.answers(SOCKET).await;
@@ -143,7 +147,7 @@ impl Upgrade<'_> {
             let cause = if failure.cause == Cause::Unknown { Cause::InvalidConfiguration } else { failure.cause };
             return Err(failed(cause, format!("{}; {state}", clip(&failure.message, MESSAGE_BYTES_MAX * 3 / 4))));
         }
-        outcome?;
+        let observed = outcome?;
         // A server that was restored from an older backup must see that the node is ahead of it.
         if let Some(mut node) = configuration::applied(self.host).filter(|_| self.job.kind == JobKind::UpdateHost) {
             node.host_generation = self.target.generation;
@@ -151,7 +155,7 @@ impl Upgrade<'_> {
             write().map_err(write_failure(APPLIED_PATH))?;
         }
         self.commit_host(&mut record, &desired)?;
-        Ok(done(format!("applied the host settings of generation {}", self.target.generation)))
+        Ok(observed.done(format!("applied the host settings of generation {}", self.target.generation)))
     }
 
     /// Reads the settings from the payload, and checks that this machine may apply them.
@@ -379,8 +383,15 @@ impl Convergence<'_> {
             }
             self.record.sysctls.entry(key.to_owned()).and_modify(|own| own.expected = read_sysctl(job.host, key));
         }
+        // Otherwise such a module is loaded only after the boot has set the sysctls, as by kube-proxy.
+        let is_needed = |(prefix, module): &(&str, &str)| {
+            settings.sysctl_values().any(|(key, _)| key.starts_with(prefix))
+                && job.host.exists(&format!("/sys/module/{module}/initstate"))
+                && !settings.kernel_modules.iter().any(|it| it == module)
+        };
+        let implied = MODULES_OF_SYSCTLS.into_iter().filter(is_needed).map(|(_, module)| module.to_owned());
         let files = [
-            File::with_lines(MODULES_FILE, settings.kernel_modules.clone()),
+            File::with_lines(MODULES_FILE, settings.kernel_modules.iter().cloned().chain(implied)),
             File::with_lines(SYSCTL_FILE, settings.sysctl_values().map(|(key, value)| format!("{key} = {value}"))),
         ];
         self.sync(Subsystem::Kernel, &Vec::from_iter(files.into_iter().flatten())).map(drop)

@@ -19,6 +19,7 @@ pub(crate) mod kubelet_certificate;
 pub(crate) mod logs;
 pub(super) mod membership;
 mod output;
+pub(crate) mod resolver;
 pub(super) mod runtime;
 mod scrub;
 #[cfg(test)]

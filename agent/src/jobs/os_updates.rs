@@ -72,15 +72,19 @@ fn words(text: &str) -> Vec<String> {
     text.split(' ').map(str::to_owned).collect()
 }
 
-/// Fails if there are any `packages`. The error names them between `problem` and `fix`.
-fn refuse<'a>(packages: impl Iterator<Item = &'a Package>, problem: &str, fix: &str) -> Result<(), JobResult> {
+/// Names the first of `packages` with their versions. Returns `None` if there are none.
+pub(super) fn list<'a>(packages: impl Iterator<Item = &'a Package>) -> Option<String> {
     let mut names: Vec<String> = packages.map(|it| format!("{} {}", it.name, it.version)).collect();
     if names.len() > QUOTED_MAX {
         let more = names.split_off(QUOTED_MAX).len();
         names.push(format!("and {more} more"));
     }
-    let message = format!("{problem} {}: {fix}", names.join(", "));
-    if names.is_empty() { Ok(()) } else { Err(failed(Cause::PreflightFailed, message)) }
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+/// Fails if there are any `packages`. The error names them between `problem` and `fix`.
+fn refuse<'a>(packages: impl Iterator<Item = &'a Package>, problem: &str, fix: &str) -> Result<(), JobResult> {
+    list(packages).map_or(Ok(()), |names| Err(failed(Cause::PreflightFailed, format!("{problem} {names}: {fix}"))))
 }
 
 /// Returns the lines of a package manager's output that explain its failure.
@@ -166,7 +170,7 @@ impl<'a> Packages<'a> {
     }
 
     /// Downloads those of the canary's `versions` that this machine needs into [`DOWNLOADS`], and returns
-    /// them. Fails if it cannot get one of them with a valid signature.
+    /// them. Fails if one of them lacks a valid signature.
     pub(super) async fn download(&self, versions: &[Package]) -> Result<Vec<Package>, JobResult> {
         let of_kubernetes = versions.iter().filter(|it| KUBERNETES.contains(&it.name.as_str()));
         refuse(of_kubernetes, "the updates depend on", "upgrade Kubernetes first, or hold what depends on it")?;
@@ -175,18 +179,12 @@ impl<'a> Packages<'a> {
             Manager::Apt => apt::download(self, versions).await?,
             Manager::Dnf => dnf::download(self, versions).await?,
         };
-        let outdated = self.outdated(versions).await?;
-        refuse(
-            outdated.iter().filter(|it| !needed.contains(it)),
-            "this machine cannot get the canary's",
-            "they are no longer in its repositories, or need other packages. A new patch resolves new versions",
-        )?;
         needed.iter().for_each(|it| self.log(&format!("downloaded {} {}", it.name, it.version)));
         Ok(needed)
     }
 
     /// Returns the `versions` whose packages are installed incompletely or in an older version, and not held.
-    async fn outdated(&self, versions: &[Package]) -> Result<Vec<Package>, JobResult> {
+    pub(super) async fn outdated(&self, versions: &[Package]) -> Result<Vec<Package>, JobResult> {
         match self.manager {
             Manager::Apt => apt::outdated(self, versions).await,
             Manager::Dnf => dnf::outdated(self, versions).await,
@@ -197,11 +195,9 @@ impl<'a> Packages<'a> {
     /// installation that was interrupted.
     pub(super) async fn install(&self, versions: &[Package]) -> Result<(), JobResult> {
         match self.manager {
-            Manager::Apt => apt::install(self).await?,
-            Manager::Dnf => dnf::install(self, versions).await?,
+            Manager::Apt => apt::install(self).await,
+            Manager::Dnf => dnf::install(self, versions).await,
         }
-        let outdated = self.outdated(versions).await?;
-        refuse(outdated.iter(), "the package manager did not install", "its log on the machine shows why")
     }
 
     /// Counts the packages that have an update and a security update.

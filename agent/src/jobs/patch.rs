@@ -1,19 +1,20 @@
 //! The jobs `prepare-patch` and `patch`, which download and install OS updates and the runtime of a
 //! replaced bundle. See docs/clusters/os-updates.md.
 
-use muster_model::Cause;
 use muster_model::enums::OsUpdates;
 use muster_model::maintenance::drain::REBOOT_REQUIRED;
 use muster_model::maintenance::patch::{Package, Patch, PatchResult};
 use muster_model::maintenance::upgrade::Target;
+use muster_model::{Cause, JobArgument};
 
 use crate::instruction::JobKind;
 use crate::jobs::kubeadm::Kubeadm;
 use crate::jobs::os_updates::{DOWNLOADS, Packages};
 use crate::jobs::reboot::{self, kernel, services};
 use crate::jobs::update::checkpoint::STAGE;
+use crate::jobs::update::effects::Goal;
 use crate::jobs::update::{Upgrade, check_files};
-use crate::jobs::{Job, JobReporter, done, failed, write_failure};
+use crate::jobs::{Job, JobReporter, failed, write_failure};
 use crate::report::{JobResult, Observations};
 
 /// The [`Target`] of the last `prepare-patch`, with only the packages that this machine needs. It is
@@ -56,13 +57,27 @@ async fn follow_canary(manager: &Packages<'_>, patch: &Patch) -> Result<Option<V
 }
 
 impl Kubeadm {
+    /// Runs `reboot`. The canary of a patch must then pass the probe gate.
+    pub(crate) async fn reboot(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        let outcome = Box::pin(reboot::reboot(self.host.as_ref(), &self.reboot_cache, job, reporter)).await;
+        let is_drained = matches!(job.argument, JobArgument::Reboot { undrained: None, .. });
+        match outcome {
+            JobResult::Succeeded(seen) if is_drained => {
+                let upgrade = Upgrade::new(self, job, reporter, Target::default());
+                JobResult::of(Box::pin(upgrade.pass_probe_gate_after_reboot()).await.map(|()| seen))
+            }
+            other => other,
+        }
+    }
+
     /// Runs `prepare-patch` or `patch`.
     pub(crate) async fn patch(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let host = self.host.as_ref();
         let requested = job.argument.update_target().and_then(|it| Some((it.clone(), it.patch.clone()?)));
         let Some((mut target, mut patch)) = requested else { return JobResult::Failed(job.wrong_argument()) };
         if job.kind == JobKind::Patch {
-            target = serde_json::from_slice(&host.read(PREPARED).unwrap_or_default()).unwrap_or_default();
+            let prepared: Target = serde_json::from_slice(&host.read(PREPARED).unwrap_or_default()).unwrap_or_default();
+            target = Target { probe: target.probe, ..prepared };
             let Some(prepared) = target.patch.clone().filter(|it| it.operation == patch.operation) else {
                 let message = "the downloads are gone: run `muster node uncordon`, and patch the node again";
                 return failed(Cause::PreflightFailed, message);
@@ -104,11 +119,16 @@ impl Upgrade<'_> {
             } else {
                 let result = PatchResult { has_other_updates: true, ..result };
                 let summary = "the canary's versions lack some of this node's updates".to_owned();
-                return Ok(Observations { patch: Some(Box::new(result)), ..done(summary) });
+                // The node gets its versions in a second job.
+                let observed = Box::pin(self.observe(Goal::Packages { versions: &[], downloaded: None })).await?;
+                return Ok(Observations { patch: Some(Box::new(result)), ..observed.done(summary) });
             }
             let finding = Box::pin(reboot::finding(self.host, &self.kubeadm.reboot_cache)).await;
             result.needs_reboot = finding.is_some_and(|finding| finding.check == REBOOT_REQUIRED);
         }
+        let versions = if patch.updates == OsUpdates::None { Vec::new() } else { parse_packages(&patch)? };
+        let observed =
+            Box::pin(self.observe(Goal::Packages { versions: &versions, downloaded: Some(&needed) })).await?;
         let has_runtime = Box::pin(self.stage_replaced_runtime()).await?.is_some();
         result.has_downloads = has_runtime || !needed.is_empty();
         let files = if has_runtime { self.target.files.clone() } else { Vec::new() };
@@ -120,16 +140,21 @@ impl Upgrade<'_> {
         };
         save().map_err(write_failure(PREPARED))?;
         let summary = format!("downloaded {}", describe(needed.len(), has_runtime));
-        Ok(Observations { patch: Some(Box::new(result)), ..done(summary) })
+        Ok(Observations { patch: Some(Box::new(result)), ..observed.done(summary) })
     }
 
     async fn install_patch(&self, patch: &Patch) -> Result<Observations, JobResult> {
         let (packages, has_runtime) = (parse_packages(patch)?, !self.target.files.is_empty());
+        Box::pin(self.record_probe_baseline()).await?;
         let files = self.kubeadm.drift.files.lock().await;
         Box::pin(self.recover_runtime()).await?;
-        if !packages.is_empty() && self.host.exists(DOWNLOADS) {
+        let has_downloads = !packages.is_empty() && self.host.exists(DOWNLOADS);
+        if has_downloads {
             self.phase("packages");
             Box::pin(self.package_manager()?.install(&packages)).await?;
+        }
+        let observed = Box::pin(self.observe(Goal::Packages { versions: &packages, downloaded: None })).await?;
+        if has_downloads {
             // rpm and the packages' scripts do not flush their files.
             let flushed = self.host.sync_dirs(&["/usr", "/etc", "/var/lib", "/boot", "/boot/efi"]);
             let removed = || {
@@ -157,17 +182,18 @@ impl Upgrade<'_> {
             self.phase("verify");
             Box::pin(self.await_runtime()).await?;
             self.await_heartbeat("the kubelet does not renew its Lease: see `journalctl -u kubelet`").await?;
+            Box::pin(self.pass_probe_gate()).await?;
         }
         let kernel = kernel::pending(self.host).unwrap_or_default();
         let result = PatchResult { needs_reboot: why.is_some(), kernel, ..PatchResult::default() };
-        Ok(Observations { patch: Some(Box::new(result)), ..done(summary) })
+        Ok(Observations { patch: Some(Box::new(result)), ..observed.done(summary) })
     }
 
     /// Returns why the machine must reboot. Fails if its newest kernel does not boot, so that a retry does not
     /// pass that kernel on to other machines.
     async fn reboot_reason(&self) -> Result<Option<String>, JobResult> {
         if let Some(finding) = kernel::failed_boot(self.host) {
-            return Err(failed(Cause::PreflightFailed, finding.message));
+            return Err(failed(Cause::PreflightFailed, finding.to_string()));
         }
         let reason = reboot::reason(self.host, &self.kubeadm.reboot_cache).await;
         Ok(reason.or_else(|| services::outdated(self.host, services::Code::All)))

@@ -35,10 +35,7 @@ impl Kubeadm {
     pub(crate) async fn kubelet_finding(&self) -> Option<Finding> {
         let mut down = self.is_kubelet_down().await.then(kubelet_down)?;
         down.message += &logs::last_kubelet_error(self.host.as_ref()).await;
-        Some(
-            hints::hint_for_message(&down.message)
-                .map_or_else(|| down.clone(), |fix| Finding::warning(&down.check, &down.message, fix)),
-        )
+        Some(Finding { fix: hints::hint_for_message(&down.message).unwrap_or_default().to_owned(), ..down })
     }
 
     /// Returns the part of a joined node's report that can change without a change to kubeadm's files.
@@ -64,7 +61,7 @@ impl Kubeadm {
         }
         let findings = Box::pin(self.check_host()).await.findings;
         let causes: String =
-            findings.iter().map(|it| format!("; the check {} fails: {}", it.check, it.parts().0)).collect();
+            findings.iter().map(|it| format!("; the check {} fails: {}", it.check, it.message)).collect();
         let causes = clip(&causes, MESSAGE_BYTES_MAX / 3);
         failure.message = clip(&failure.message, MESSAGE_BYTES_MAX - causes.len()) + &causes;
         failure
@@ -150,7 +147,8 @@ pub(crate) async fn unreachable_registry(host: &dyn Host, image_repository: &str
     let requirements = Requirements { image_repository, kubernetes_version, ..Requirements::default() };
     let mut report = Preflight::default();
     runtime::inspect(host, &requirements, &mut report).await;
-    let mut messages = machine::network_findings(host, &requirements, &report).await.into_iter().map(|it| it.message);
+    let mut messages =
+        machine::network_findings(host, &requirements, &report).await.into_iter().map(|it| it.to_string());
     messages.find(|message| message.contains("/kube-proxy:"))
 }
 
@@ -162,7 +160,7 @@ pub(crate) async fn unreachable_registries(host: &dyn Host, images: &[String]) -
     let targets =
         checks.registries_of(images.iter().map(|image| (image.clone(), "add the image to the bundle")).collect()).await;
     checks.connect(targets).await;
-    checks.findings.into_iter().map(|finding| finding.message).collect()
+    checks.findings.into_iter().map(|finding| finding.to_string()).collect()
 }
 
 /// Adds the findings of the checks that apply only before a join has begun.
@@ -177,7 +175,7 @@ async fn add_pre_join_findings(host: &dyn Host, received: Option<&Requirements>,
     }
     let Some(requirements) = received else {
         let message = "most checks are skipped until the cluster's settings are known".to_owned();
-        report.findings.push(Finding { check: NOT_CHECKED.to_owned(), message, fatal: false });
+        report.findings.push(Finding { check: NOT_CHECKED.to_owned(), message, fatal: false, ..Finding::default() });
         return;
     };
     let own = machine::findings(host, requirements, report).await;
@@ -250,7 +248,12 @@ fn findings(report: &Preflight, progress: JoinProgress, has: impl Fn(&str) -> bo
     let is_unjoined = !progress.joined && !progress.begun;
     let mut find = |found: bool, check: &str, fatal, message: &str| {
         if found {
-            findings.push(Finding { check: check.to_owned(), message: message.to_owned(), fatal });
+            findings.push(Finding {
+                check: check.to_owned(),
+                message: message.to_owned(),
+                fatal,
+                ..Finding::default()
+            });
         }
     };
     for (program, version, missing) in

@@ -216,6 +216,7 @@ pub(crate) async fn finding(host: &dyn Host, cache: &NeedsRestartingCache) -> Op
         check: check.to_owned(),
         message: format!("installed packages require a reboot ({why}): {advice}"),
         fatal: false,
+        ..Finding::default()
     })
 }
 

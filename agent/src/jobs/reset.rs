@@ -90,7 +90,11 @@ impl Kubeadm {
         self.sweep(&written);
         let disposed = (end == CallOutcome::Done).then(|| etcd_data::dispose(host, &local, proof));
         let left = self.traces();
-        let removed = if end == CallOutcome::Done { configuration::remove(host) } else { Ok(()) };
+        let removed = if end == CallOutcome::Done {
+            configuration::remove(host).and_then(|()| super::kubeadm::resolver::remove(host))
+        } else {
+            Ok(())
+        };
         preserved_files::restore(host)?;
         removed?;
         backups.extend(disposed.ok_or(ResetError::Kubeadm)??);

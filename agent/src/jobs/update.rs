@@ -17,6 +17,7 @@ mod check;
 pub(crate) mod checkpoint;
 mod control_plane;
 pub(super) mod credentials;
+pub(in crate::jobs) mod effects;
 pub(crate) mod encryption;
 mod etcd;
 pub(in crate::jobs) mod health;
@@ -62,11 +63,12 @@ use crate::jobs::kubeadm::call::{self, CallOutcome, run};
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, KUBELET_FLAGS};
 use crate::jobs::kubeadm::{Kubeadm, Scrubber, logs};
 use crate::jobs::preflight::join_phases;
-use crate::jobs::{Job, JobReporter, done, failed, write_failure};
+use crate::jobs::{Job, JobReporter, failed, write_failure};
 use crate::preflight::JoinProgress;
 use crate::report::{JobResult, Observations, Progress};
 use checkpoint::KUBELET_FILES;
 use credentials::HealthBefore;
+use effects::{Goal, KubeletFiles};
 
 /// The minimum and maximum interval between polls in an upgrade job. The interval grows during a
 /// long wait, to limit the load on the API server.
@@ -301,19 +303,27 @@ impl<'a> Upgrade<'a> {
             JobKind::UpdateKubelet => Scope::Kubelet,
             _ => {
                 Box::pin(self.plan_kubeconfigs()).await?;
+                let mut images = Vec::new();
                 for scope in Scope::of_node(self.target.control_plane) {
-                    Box::pin(self.plan_configuration(*scope)).await?;
+                    images.extend(self.new_images(&Box::pin(self.plan_configuration(*scope)).await?));
                 }
-                return Ok(done(format!("generation {generation} can be applied")));
+                let observed = Box::pin(self.observe(Goal::Images(&images))).await?;
+                return Ok(observed.done(format!("generation {generation} can be applied")));
             }
         };
+        // A user may have edited the file to the new values, without restarting the kubelet.
+        let mut before = KubeletFiles::read(self.host);
+        let baseline = Some(Baseline::load(self.host)).filter(|baseline| baseline.is_current(self.host));
+        before.config = baseline.and_then(|mut it| it.rendered.remove(KUBELET_CONFIG)).unwrap_or(before.config);
         let change = Box::pin(self.plan_configuration(scope)).await?;
         let restarted = change.describe_restarts();
         Box::pin(self.apply(change)).await?;
+        let goal = if scope == Scope::Kubelet { Goal::KubeletSettings(&before) } else { Goal::StaticPods };
+        let observed = Box::pin(self.observe(goal)).await?;
         if scope == Scope::Kubelet {
             self.delete_old_settings()?;
         }
-        Ok(done(format!("applied generation {generation}; restarted: {restarted}")))
+        Ok(observed.done(format!("applied generation {generation}; restarted: {restarted}")))
     }
 
     /// Prepares an upgrade: downloads the target version's binaries and images, and checks the new
@@ -339,7 +349,8 @@ impl<'a> Upgrade<'a> {
         images.extend(self.image_of_etcd_step());
         self.ensure_images(&images).await?;
         let programs = if is_partial { "kubeadm" } else { "the binaries" };
-        Ok(done(format!("fetched {programs} and {} images for {}", images.len(), self.target.version)))
+        let observed = Box::pin(self.observe(Goal::Images(&images))).await?;
+        Ok(observed.done(format!("fetched {programs} and {} images for {}", images.len(), self.target.version)))
     }
 
     /// Checks that nothing suggests a problem with the other binaries. Otherwise only their download

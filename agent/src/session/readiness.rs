@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use muster_model::job::Effect;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -56,6 +57,15 @@ impl Session {
         if self.readiness.unready != self.preflight.unready_pods {
             // The other checks are not repeated, because a job may be changing the machine.
             self.send_preflight(Preflight { agent_unix_ms: unix_ms(), ..self.preflight.clone() });
+        }
+    }
+
+    /// Drops the checks from during a job that has restarted the control plane, and has then seen it ready. They would
+    /// look like a failure after the job.
+    pub(super) fn on_effect(&mut self, effect: Effect) {
+        if matches!(effect, Effect::StaticPods | Effect::EtcdVersion | Effect::ControlPlaneKeys) {
+            self.readiness = Readiness::default();
+            self.on_readiness(Vec::new());
         }
     }
 

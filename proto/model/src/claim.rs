@@ -45,7 +45,13 @@ pub fn clip_to(text: &str, max: usize) -> String {
 /// Do not add text after the result. It would look like part of the machine's report.
 #[must_use]
 pub fn quote(own: &str, claim: &str) -> String {
-    format!("{own}. Agent reported: {claim}")
+    format!("{own}. {}", reported(claim))
+}
+
+/// Marks untrusted text as a quotation from a machine.
+#[must_use]
+pub fn reported(claim: &str) -> String {
+    format!("Agent reported: {claim}")
 }
 
 #[cfg(test)]

@@ -80,6 +80,10 @@ pub enum ClusterCondition {
     NodesReady,
     /// No kubelet reports that its Node is short of disk space, memory or process IDs.
     NodeResourcesAvailable,
+    /// Each API server reaches the kubelets, as it must for `kubectl logs` and `exec`.
+    KubeletsReachable,
+    /// No kubelet keeps failing to create the sandboxes of Pods.
+    PodSandboxesReady,
     /// The cluster's DNS Service has a ready endpoint.
     #[strum(serialize = "DNSReady")]
     DnsReady,
@@ -118,7 +122,12 @@ impl ClusterCondition {
         self.is_probed()
             && !matches!(
                 self,
-                Self::EtcdSpaceAvailable | Self::NodesReady | Self::NodeResourcesAvailable | Self::DnsReady
+                Self::EtcdSpaceAvailable
+                    | Self::NodesReady
+                    | Self::NodeResourcesAvailable
+                    | Self::KubeletsReachable
+                    | Self::PodSandboxesReady
+                    | Self::DnsReady
             )
     }
 }

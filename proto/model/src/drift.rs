@@ -32,6 +32,19 @@ pub enum Addon {
     Dns,
 }
 
+/// The names under which kubeadm, Kubespray and the CoreDNS chart install the cluster's DNS in `kube-system`. They are
+/// the names of its Service, and the values of its label `k8s-app`.
+pub const DNS_NAMES: [&str; 2] = ["kube-dns", "coredns"];
+
+/// Returns the tool that has installed an add-on's workload instead of kubeadm, given the object's field managers.
+/// `kubeadm upgrade` would replace such an object with its own.
+#[must_use]
+pub fn foreign_installer<'a>(managers: &[&'a str]) -> Option<&'a str> {
+    // A manager is named after its binary, which installers may extend with a version.
+    let is_kubeadms = managers.iter().any(|manager| manager.starts_with("kubeadm"));
+    managers.iter().copied().find(|manager| !is_kubeadms && *manager != "kube-controller-manager")
+}
+
 impl Addon {
     /// Returns the name used for the add-on's kubeadm phase and its Kubernetes objects.
     pub const fn name(self) -> &'static str {

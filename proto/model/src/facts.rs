@@ -49,6 +49,10 @@ pub const CLUSTER_MEMBER: &str = "ClusterMember";
 /// The [`Finding::check`] reported when a machine was joined to the cluster outside Muster, but its
 /// Node's name or role differs from the approved one.
 pub const MEMBER_MISMATCH: &str = "MemberMismatch";
+/// The [`Finding::check`] reported when a machine runs a Node, and its agent has not been told its cluster yet.
+pub const RUNNING_NODE: &str = "RunningNode";
+/// The checks that keep a machine from joining, but not from being adopted.
+pub const ADOPTABLE: [&str; 2] = [CLUSTER_MEMBER, RUNNING_NODE];
 
 fields! {
     /// The self-reported identity and hardware of a machine. Unknown facts are empty.
@@ -148,6 +152,8 @@ fields! {
         /// The [fields of the kubelet's configuration](crate::configuration::kubelet_overrides::Overrides) that
         /// something outside Muster overrides on a joined node.
         kubelet_overrides: BTreeMap<String, String> = "",
+        /// The sysctls that a file sets at boot after the host settings, each with the path of that file.
+        sysctl_overrides: BTreeMap<String, String> = "",
         /// The container runtime and version, such as `containerd 2.1.9`. Empty if no CRI socket
         /// responds.
         container_runtime: String = "Runtime",
@@ -250,31 +256,33 @@ pub struct Dropped {
 pub struct Finding {
     /// The name of the check, such as `KubeadmMissing`.
     pub check: String,
-    /// A description of the problem and how to fix it.
+    /// What the check has seen.
     pub message: String,
+    /// How to fix that. Empty if the message says so.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub fix: String,
     /// Whether the finding blocks the join.
     pub fatal: bool,
 }
 
 impl Finding {
-    const FIX: &str = ". Fix: ";
-
     /// Creates a finding that blocks nothing, from what the check has seen and how to fix that.
     #[must_use]
     pub fn warning(check: &str, seen: &str, fix: &str) -> Self {
-        Self { check: check.to_owned(), message: format!("{seen}{}{fix}", Self::FIX), fatal: false }
+        Self { check: check.to_owned(), message: seen.to_owned(), fix: fix.to_owned(), ..Self::default() }
     }
 
-    /// Returns what the check has seen, and the fix if the message has it apart.
+    /// Creates a finding that blocks the join.
     #[must_use]
-    pub fn parts(&self) -> (&str, Option<&str>) {
-        self.message.split_once(Self::FIX).map_or((&self.message, None), |(seen, fix)| (seen, Some(fix)))
+    pub fn fatal(check: &str, seen: &str, fix: &str) -> Self {
+        Self { fatal: true, ..Self::warning(check, seen, fix) }
     }
+}
 
-    /// Describes this finding of the machine `node` for the plan of an operation.
-    #[must_use]
-    pub fn plan_warning(&self, node: &str) -> String {
-        claim::quote(&format!("the check {} fails on {node}", claim::word(&self.check)), &self.message)
+/// Formats what the check has seen, and the fix.
+impl std::fmt::Display for Finding {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}{}{}", self.message, if self.fix.is_empty() { "" } else { ". Fix: " }, self.fix)
     }
 }
 

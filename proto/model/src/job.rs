@@ -194,6 +194,42 @@ pub enum RemovalMode {
 /// bootstrap token may have expired.
 pub const RESUME_CONFIG: &str = "/run/muster/resume.yaml";
 
+/// What the running system must show before a job succeeds. The agent reads it by another path than the one that
+/// changed the machine. It is displayed as that observation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display, VariantArray)]
+pub enum Effect {
+    /// The images of an update are on the node.
+    #[strum(serialize = "the container runtime lists the images")]
+    Images,
+    /// The control plane runs with its manifests.
+    #[strum(serialize = "the components' command lines match their manifests")]
+    StaticPods,
+    /// The local etcd member runs the requested version.
+    #[strum(serialize = "the etcd member reports the version")]
+    EtcdVersion,
+    /// The control plane has loaded new keys. The leader then tests them on new connections.
+    #[strum(serialize = "no component runs since before its keys changed")]
+    ControlPlaneKeys,
+    /// The kubelet runs the requested version or settings, and would also do so after a reboot.
+    #[strum(serialize = "the kubelet reports the change")]
+    Kubelet,
+    /// The kubelet has loaded its kubeconfig again.
+    #[strum(serialize = "a new kubelet process uses /etc/kubernetes/kubelet.conf")]
+    Kubeconfig,
+    /// The kubelet was restarted.
+    #[strum(serialize = "the kubelet is a new process")]
+    KubeletRestart,
+    /// The host settings hold now, and would also hold after a reboot.
+    #[strum(serialize = "the kernel and the container runtime have the settings, and nothing overrides them at boot")]
+    HostSettings,
+    /// The versions of a patch are downloaded or installed.
+    #[strum(serialize = "the package manager lacks none of the versions")]
+    Packages,
+    /// The agent was replaced. Only the new agent can end the job, after its trial.
+    #[strum(serialize = "an agent with the new version has connected")]
+    AgentVersion,
+}
+
 /// The category of a job: a join step, cluster-wide work, or work that a user requests on one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobScope {
@@ -230,6 +266,25 @@ pub enum LockKind {
 impl JobKind {
     /// All job kinds.
     pub const ALL: &[Self] = Self::VARIANTS;
+
+    /// Returns how the goal of this job is observed. Only a job that has an effect can be a pass of a rollout or a
+    /// step of an operation.
+    #[must_use]
+    pub const fn effect(self) -> Option<Effect> {
+        Some(match self {
+            Self::PrepareUpdate | Self::PrepareImages => Effect::Images,
+            Self::UpdateControlPlane => Effect::StaticPods,
+            Self::UpgradeEtcd => Effect::EtcdVersion,
+            Self::UpdateControlPlanePki => Effect::ControlPlaneKeys,
+            Self::UpdateKubelet => Effect::Kubelet,
+            Self::UpdateKubeconfigs | Self::UpdateKubeletPki => Effect::Kubeconfig,
+            Self::RestartKubelet => Effect::KubeletRestart,
+            Self::PrepareHost | Self::UpdateHost => Effect::HostSettings,
+            Self::PreparePatch | Self::Patch => Effect::Packages,
+            Self::UpgradeAgent => Effect::AgentVersion,
+            _ => return None,
+        })
+    }
 
     /// Returns the job kind's [`JobScope`] and its timeout in minutes.
     ///

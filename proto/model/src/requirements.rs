@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Role, is_default};
 
+/// The resolver file that kubeadm configures for the kubelet when systemd-resolved is running.
+pub const SYSTEMD_RESOLV_CONF: &str = "/run/systemd/resolve/resolv.conf";
+
 /// The name of the [finding](crate::facts::Finding::check) that marks a preflight report as
 /// incomplete. An agent adds it until it has received the cluster's [`Requirements`]. The server
 /// does not evaluate an incomplete report.

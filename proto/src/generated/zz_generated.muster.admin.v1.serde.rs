@@ -6239,9 +6239,6 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             len += 1;
         }
-        if true {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterMaintenance", len)?;
         if true {
             struct_ser.serialize_field("paused", &self.paused)?;
@@ -6252,11 +6249,8 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             struct_ser.serialize_field("waits", &self.waits)?;
         }
-        if true {
-            struct_ser.serialize_field("stopped", &self.stopped)?;
-        }
-        if true {
-            struct_ser.serialize_field("next", &self.next)?;
+        if let Some(v) = self.stopped.as_ref() {
+            struct_ser.serialize_field("stopped", v)?;
         }
         if true {
             struct_ser.serialize_field("cordoned", &self.cordoned)?;
@@ -6293,7 +6287,6 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             "rollout",
             "waits",
             "stopped",
-            "next",
             "cordoned",
             "moved",
             "safety_pauses",
@@ -6314,7 +6307,6 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             Rollout,
             Waits,
             Stopped,
-            Next,
             Cordoned,
             Moved,
             SafetyPauses,
@@ -6347,7 +6339,6 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             "rollout" => Ok(GeneratedField::Rollout),
                             "waits" => Ok(GeneratedField::Waits),
                             "stopped" => Ok(GeneratedField::Stopped),
-                            "next" => Ok(GeneratedField::Next),
                             "cordoned" => Ok(GeneratedField::Cordoned),
                             "moved" => Ok(GeneratedField::Moved),
                             "safetyPauses" | "safety_pauses" => Ok(GeneratedField::SafetyPauses),
@@ -6378,7 +6369,6 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                 let mut rollout__ = None;
                 let mut waits__ = None;
                 let mut stopped__ = None;
-                let mut next__ = None;
                 let mut cordoned__ = None;
                 let mut moved__ = None;
                 let mut safety_pauses__ = None;
@@ -6410,13 +6400,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             if stopped__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("stopped"));
                             }
-                            stopped__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Next => {
-                            if next__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("next"));
-                            }
-                            next__ = Some(map_.next_value()?);
+                            stopped__ = map_.next_value()?;
                         }
                         GeneratedField::Cordoned => {
                             if cordoned__.is_some() {
@@ -6468,8 +6452,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                     paused: paused__.unwrap_or_default(),
                     rollout: rollout__,
                     waits: waits__.unwrap_or_default(),
-                    stopped: stopped__.unwrap_or_default(),
-                    next: next__.unwrap_or_default(),
+                    stopped: stopped__,
                     cordoned: cordoned__.unwrap_or_default(),
                     moved: moved__,
                     safety_pauses: safety_pauses__.unwrap_or_default(),
@@ -6796,6 +6779,9 @@ impl serde::Serialize for Condition {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Condition", len)?;
         if true {
             struct_ser.serialize_field("type", &self.r#type)?;
@@ -6817,6 +6803,9 @@ impl serde::Serialize for Condition {
         if true {
             struct_ser.serialize_field("nodes", &self.nodes)?;
         }
+        if true {
+            struct_ser.serialize_field("fix", &self.fix)?;
+        }
         struct_ser.end()
     }
 }
@@ -6834,6 +6823,7 @@ impl<'de> serde::Deserialize<'de> for Condition {
             "last_transition_time",
             "lastTransitionTime",
             "nodes",
+            "fix",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -6844,6 +6834,7 @@ impl<'de> serde::Deserialize<'de> for Condition {
             Message,
             LastTransitionTime,
             Nodes,
+            Fix,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -6871,6 +6862,7 @@ impl<'de> serde::Deserialize<'de> for Condition {
                             "message" => Ok(GeneratedField::Message),
                             "lastTransitionTime" | "last_transition_time" => Ok(GeneratedField::LastTransitionTime),
                             "nodes" => Ok(GeneratedField::Nodes),
+                            "fix" => Ok(GeneratedField::Fix),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -6896,6 +6888,7 @@ impl<'de> serde::Deserialize<'de> for Condition {
                 let mut message__ = None;
                 let mut last_transition_time__ = None;
                 let mut nodes__ = None;
+                let mut fix__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Type => {
@@ -6934,6 +6927,12 @@ impl<'de> serde::Deserialize<'de> for Condition {
                             }
                             nodes__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Fix => {
+                            if fix__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fix"));
+                            }
+                            fix__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Condition {
@@ -6943,6 +6942,7 @@ impl<'de> serde::Deserialize<'de> for Condition {
                     message: message__.unwrap_or_default(),
                     last_transition_time: last_transition_time__,
                     nodes: nodes__.unwrap_or_default(),
+                    fix: fix__.unwrap_or_default(),
                 })
             }
         }
@@ -7086,7 +7086,7 @@ impl serde::Serialize for ControlPlaneCertificates {
             struct_ser.serialize_field("message", &self.message)?;
         }
         if true {
-            struct_ser.serialize_field("next", &self.next)?;
+            struct_ser.serialize_field("fix", &self.fix)?;
         }
         if let Some(v) = self.first_external.as_ref() {
             struct_ser.serialize_field("firstExternal", v)?;
@@ -7114,7 +7114,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
             "due",
             "renewal",
             "message",
-            "next",
+            "fix",
             "first_external",
             "firstExternal",
             "external_due",
@@ -7130,7 +7130,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
             Due,
             Renewal,
             Message,
-            Next,
+            Fix,
             FirstExternal,
             ExternalDue,
             Cas,
@@ -7161,7 +7161,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
                             "due" => Ok(GeneratedField::Due),
                             "renewal" => Ok(GeneratedField::Renewal),
                             "message" => Ok(GeneratedField::Message),
-                            "next" => Ok(GeneratedField::Next),
+                            "fix" => Ok(GeneratedField::Fix),
                             "firstExternal" | "first_external" => Ok(GeneratedField::FirstExternal),
                             "externalDue" | "external_due" => Ok(GeneratedField::ExternalDue),
                             "cas" => Ok(GeneratedField::Cas),
@@ -7190,7 +7190,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
                 let mut due__ = None;
                 let mut renewal__ = None;
                 let mut message__ = None;
-                let mut next__ = None;
+                let mut fix__ = None;
                 let mut first_external__ = None;
                 let mut external_due__ = None;
                 let mut cas__ = None;
@@ -7232,11 +7232,11 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
                             }
                             message__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Next => {
-                            if next__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("next"));
+                        GeneratedField::Fix => {
+                            if fix__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fix"));
                             }
-                            next__ = Some(map_.next_value()?);
+                            fix__ = Some(map_.next_value()?);
                         }
                         GeneratedField::FirstExternal => {
                             if first_external__.is_some() {
@@ -7265,7 +7265,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
                     due: due__,
                     renewal: renewal__.unwrap_or_default(),
                     message: message__.unwrap_or_default(),
-                    next: next__.unwrap_or_default(),
+                    fix: fix__.unwrap_or_default(),
                     first_external: first_external__,
                     external_due: external_due__,
                     cas: cas__.unwrap_or_default(),
@@ -19118,9 +19118,6 @@ impl serde::Serialize for Operation {
         if true {
             len += 1;
         }
-        if true {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Operation", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -19163,11 +19160,8 @@ impl serde::Serialize for Operation {
         if true {
             struct_ser.serialize_field("retries", &self.retries)?;
         }
-        if true {
-            struct_ser.serialize_field("stopped", &self.stopped)?;
-        }
-        if true {
-            struct_ser.serialize_field("next", &self.next)?;
+        if let Some(v) = self.stopped.as_ref() {
+            struct_ser.serialize_field("stopped", v)?;
         }
         if true {
             struct_ser.serialize_field("transient", &self.transient)?;
@@ -19196,7 +19190,6 @@ impl<'de> serde::Deserialize<'de> for Operation {
             "waits",
             "retries",
             "stopped",
-            "next",
             "transient",
         ];
 
@@ -19216,7 +19209,6 @@ impl<'de> serde::Deserialize<'de> for Operation {
             Waits,
             Retries,
             Stopped,
-            Next,
             Transient,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -19253,7 +19245,6 @@ impl<'de> serde::Deserialize<'de> for Operation {
                             "waits" => Ok(GeneratedField::Waits),
                             "retries" => Ok(GeneratedField::Retries),
                             "stopped" => Ok(GeneratedField::Stopped),
-                            "next" => Ok(GeneratedField::Next),
                             "transient" => Ok(GeneratedField::Transient),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -19288,7 +19279,6 @@ impl<'de> serde::Deserialize<'de> for Operation {
                 let mut waits__ = None;
                 let mut retries__ = None;
                 let mut stopped__ = None;
-                let mut next__ = None;
                 let mut transient__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -19376,13 +19366,7 @@ impl<'de> serde::Deserialize<'de> for Operation {
                             if stopped__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("stopped"));
                             }
-                            stopped__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Next => {
-                            if next__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("next"));
-                            }
-                            next__ = Some(map_.next_value()?);
+                            stopped__ = map_.next_value()?;
                         }
                         GeneratedField::Transient => {
                             if transient__.is_some() {
@@ -19406,8 +19390,7 @@ impl<'de> serde::Deserialize<'de> for Operation {
                     stage: stage__.unwrap_or_default(),
                     waits: waits__.unwrap_or_default(),
                     retries: retries__.unwrap_or_default(),
-                    stopped: stopped__.unwrap_or_default(),
-                    next: next__.unwrap_or_default(),
+                    stopped: stopped__,
                     transient: transient__.unwrap_or_default(),
                 })
             }
@@ -21191,6 +21174,31 @@ impl serde::Serialize for problem::Kind {
             Self::CertificatesExpiring => "CertificatesExpiring",
             Self::CredentialsExpiring => "CredentialsExpiring",
             Self::ApprovalQueueFull => "ApprovalQueueFull",
+            Self::InProgress => "InProgress",
+            Self::Conflict => "Conflict",
+            Self::VersionUnsupported => "VersionUnsupported",
+            Self::SettingInvalid => "SettingInvalid",
+            Self::SettingOverridden => "SettingOverridden",
+            Self::LocalChanges => "LocalChanges",
+            Self::ComponentReplaced => "ComponentReplaced",
+            Self::SoftwareMissing => "SoftwareMissing",
+            Self::NodeUnavailable => "NodeUnavailable",
+            Self::NodeUnmanaged => "NodeUnmanaged",
+            Self::NotInspected => "NotInspected",
+            Self::Downtime => "Downtime",
+            Self::DrainBlocked => "DrainBlocked",
+            Self::ApiRemoved => "APIRemoved",
+            Self::NoRollback => "NoRollback",
+            Self::Delayed => "Delayed",
+            Self::CredentialsRetired => "CredentialsRetired",
+            Self::KeysKept => "KeysKept",
+            Self::Reverted => "Reverted",
+            Self::ReducedRedundancy => "ReducedRedundancy",
+            Self::ServerHost => "ServerHost",
+            Self::Client => "Client",
+            Self::VersionSkew => "VersionSkew",
+            Self::EndpointUnreachable => "EndpointUnreachable",
+            Self::FleetAtRisk => "FleetAtRisk",
         };
         serializer.serialize_str(variant)
     }
@@ -21247,6 +21255,31 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "CertificatesExpiring",
             "CredentialsExpiring",
             "ApprovalQueueFull",
+            "InProgress",
+            "Conflict",
+            "VersionUnsupported",
+            "SettingInvalid",
+            "SettingOverridden",
+            "LocalChanges",
+            "ComponentReplaced",
+            "SoftwareMissing",
+            "NodeUnavailable",
+            "NodeUnmanaged",
+            "NotInspected",
+            "Downtime",
+            "DrainBlocked",
+            "APIRemoved",
+            "NoRollback",
+            "Delayed",
+            "CredentialsRetired",
+            "KeysKept",
+            "Reverted",
+            "ReducedRedundancy",
+            "ServerHost",
+            "Client",
+            "VersionSkew",
+            "EndpointUnreachable",
+            "FleetAtRisk",
         ];
 
         struct GeneratedVisitor;
@@ -21332,6 +21365,31 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "CertificatesExpiring" => Ok(problem::Kind::CertificatesExpiring),
                     "CredentialsExpiring" => Ok(problem::Kind::CredentialsExpiring),
                     "ApprovalQueueFull" => Ok(problem::Kind::ApprovalQueueFull),
+                    "InProgress" => Ok(problem::Kind::InProgress),
+                    "Conflict" => Ok(problem::Kind::Conflict),
+                    "VersionUnsupported" => Ok(problem::Kind::VersionUnsupported),
+                    "SettingInvalid" => Ok(problem::Kind::SettingInvalid),
+                    "SettingOverridden" => Ok(problem::Kind::SettingOverridden),
+                    "LocalChanges" => Ok(problem::Kind::LocalChanges),
+                    "ComponentReplaced" => Ok(problem::Kind::ComponentReplaced),
+                    "SoftwareMissing" => Ok(problem::Kind::SoftwareMissing),
+                    "NodeUnavailable" => Ok(problem::Kind::NodeUnavailable),
+                    "NodeUnmanaged" => Ok(problem::Kind::NodeUnmanaged),
+                    "NotInspected" => Ok(problem::Kind::NotInspected),
+                    "Downtime" => Ok(problem::Kind::Downtime),
+                    "DrainBlocked" => Ok(problem::Kind::DrainBlocked),
+                    "APIRemoved" => Ok(problem::Kind::ApiRemoved),
+                    "NoRollback" => Ok(problem::Kind::NoRollback),
+                    "Delayed" => Ok(problem::Kind::Delayed),
+                    "CredentialsRetired" => Ok(problem::Kind::CredentialsRetired),
+                    "KeysKept" => Ok(problem::Kind::KeysKept),
+                    "Reverted" => Ok(problem::Kind::Reverted),
+                    "ReducedRedundancy" => Ok(problem::Kind::ReducedRedundancy),
+                    "ServerHost" => Ok(problem::Kind::ServerHost),
+                    "Client" => Ok(problem::Kind::Client),
+                    "VersionSkew" => Ok(problem::Kind::VersionSkew),
+                    "EndpointUnreachable" => Ok(problem::Kind::EndpointUnreachable),
+                    "FleetAtRisk" => Ok(problem::Kind::FleetAtRisk),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -25927,7 +25985,7 @@ impl serde::Serialize for SafetyPause {
             struct_ser.serialize_field("message", &self.message)?;
         }
         if true {
-            struct_ser.serialize_field("next", &self.next)?;
+            struct_ser.serialize_field("fix", &self.fix)?;
         }
         struct_ser.end()
     }
@@ -25941,14 +25999,14 @@ impl<'de> serde::Deserialize<'de> for SafetyPause {
         const FIELDS: &[&str] = &[
             "reason",
             "message",
-            "next",
+            "fix",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Reason,
             Message,
-            Next,
+            Fix,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -25972,7 +26030,7 @@ impl<'de> serde::Deserialize<'de> for SafetyPause {
                         match value {
                             "reason" => Ok(GeneratedField::Reason),
                             "message" => Ok(GeneratedField::Message),
-                            "next" => Ok(GeneratedField::Next),
+                            "fix" => Ok(GeneratedField::Fix),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -25994,7 +26052,7 @@ impl<'de> serde::Deserialize<'de> for SafetyPause {
             {
                 let mut reason__ = None;
                 let mut message__ = None;
-                let mut next__ = None;
+                let mut fix__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Reason => {
@@ -26009,18 +26067,18 @@ impl<'de> serde::Deserialize<'de> for SafetyPause {
                             }
                             message__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Next => {
-                            if next__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("next"));
+                        GeneratedField::Fix => {
+                            if fix__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fix"));
                             }
-                            next__ = Some(map_.next_value()?);
+                            fix__ = Some(map_.next_value()?);
                         }
                     }
                 }
                 Ok(SafetyPause {
                     reason: reason__.unwrap_or_default(),
                     message: message__.unwrap_or_default(),
-                    next: next__.unwrap_or_default(),
+                    fix: fix__.unwrap_or_default(),
                 })
             }
         }

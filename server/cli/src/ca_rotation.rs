@@ -137,7 +137,7 @@ async fn follow_to_confirmation(id: &str, session: &Session, console: &mut Conso
     if last.stage != AWAITING_CONFIRMATION {
         return operation::require_success(last).map(drop);
     }
-    operation::print(&last, &plain(&last.stopped), console)
+    operation::print(&last, &plain(&last.stopped.clone().unwrap_or_default().summary()), console)
 }
 
 async fn plan(

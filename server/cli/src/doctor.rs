@@ -15,12 +15,15 @@ mod fleet;
 pub mod host;
 mod probe;
 
+use muster_model::condition::ClusterCondition;
+use muster_proto::{Fix, fix};
 use serde::Serialize;
 
 use crate::common_args::Globals;
 use crate::console::{Console, Document, plain};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
+use crate::verdict::{Kind, Problem, Severity};
 use host::{Checked, HostInspection, HostRole};
 
 pub(crate) use fleet::{Fleet, describe_probe_failure};
@@ -29,35 +32,44 @@ pub(crate) use probe::{Measurements, NoContext, probe_all};
 /// Maximum number of names shown in one list.
 const SHOWN_MAX: usize = 8;
 
-/// The severity of a finding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Severity {
-    /// Something is broken or is going to break.
-    Problem,
-    /// Everything works, but something needs attention.
-    Warning,
+/// Creates a problem that one of this command's own checks has found. `about` names that check, such as `disk`.
+fn broken(about: &'static str, what: impl Into<String>, effect: impl Into<String>, fix: Fix) -> Problem {
+    let kind = match about {
+        "context" | "your clock" => Kind::Client,
+        "versions" => Kind::VersionSkew,
+        "clusters" => Kind::EndpointUnreachable,
+        "servers" | "quorum" | "backups" => Kind::FleetAtRisk,
+        _ => Kind::ServerHost,
+    };
+    Problem { subject: about.to_owned(), effects: vec![effect.into()], ..Problem::of(kind, what).with_fix(fix) }
 }
 
-/// A detected problem or warning, with its impact and fix.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(crate) struct Finding {
-    pub(crate) severity: Severity,
-    /// A short name for what was checked, such as `servers` or `backups`.
-    pub(crate) about: &'static str,
-    pub(crate) what: String,
-    pub(crate) why: String,
-    /// The command to run or the setting to change.
-    pub(crate) fix: String,
+/// Creates a problem like [`broken`] that needs attention, although everything works.
+fn warning(about: &'static str, what: impl Into<String>, effect: impl Into<String>, fix: Fix) -> Problem {
+    broken(about, what, effect, fix).with_severity(Severity::Notice)
 }
 
-impl Finding {
-    fn problem(about: &'static str, what: impl Into<String>, why: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { severity: Severity::Problem, about, what: what.into(), why: why.into(), fix: fix.into() }
-    }
+/// Returns a fix whose only step is `text`, the advice of an error.
+fn advice(text: &str) -> Fix {
+    fix!["{text}"]
+}
 
-    fn warning(about: &'static str, what: impl Into<String>, why: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { severity: Severity::Warning, ..Self::problem(about, what, why, fix) }
+/// Returns the name of the check under which a problem is listed.
+fn topic(problem: &Problem) -> &str {
+    match problem.kind() {
+        Kind::Client | Kind::VersionSkew | Kind::EndpointUnreachable | Kind::FleetAtRisk | Kind::ServerHost => {
+            &problem.subject
+        }
+        _ if !problem.nodes.is_empty() => "machines",
+        Kind::ApprovalQueueFull => "machines",
+        Kind::NoQuorum | Kind::NoLeader => "quorum",
+        Kind::CertificatesExpiring | Kind::CredentialsExpiring => "certificates",
+        _ if problem.condition() == <&str>::from(ClusterCondition::CertificatesValid) => "certificates",
+        Kind::ClusterUnhealthy | Kind::AddonNotReady | Kind::SnapshotOld | Kind::StalePki => "clusters",
+        Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause | Kind::InProgress => "clusters",
+        Kind::ConfigurationMismatch | Kind::PatchFailed => "clusters",
+        Kind::BackupOld | Kind::BackupFailed | Kind::BackupSettingsMismatch => "backups",
+        _ => "servers",
     }
 }
 
@@ -69,7 +81,7 @@ pub(crate) struct SkippedCheck {
 }
 
 /// The complete result of `muster doctor`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Diagnosis {
     pub(crate) this_host: HostRole,
@@ -77,8 +89,8 @@ pub(crate) struct Diagnosis {
     /// queried.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) sentence: String,
-    /// The findings, with problems before warnings.
-    pub(crate) findings: Vec<Finding>,
+    /// The problems, the most severe first.
+    pub(crate) problems: Vec<Problem>,
     pub(crate) completed_checks: Vec<&'static str>,
     pub(crate) skipped_checks: Vec<SkippedCheck>,
 }
@@ -92,20 +104,20 @@ impl Diagnosis {
             Ok(fleet) => fleet.diagnose(&mut diagnosis),
             Err(no_context) => diagnosis.without_fleet(no_context),
         }
-        diagnosis.findings.sort_by_key(|finding| finding.severity);
+        diagnosis.problems.sort_by_key(|problem| problem.severity);
         diagnosis
     }
 
     /// Marks the check named `about` as completed, and adds `findings` to the diagnosis.
-    fn record_checked(&mut self, about: &'static str, findings: impl IntoIterator<Item = Finding>) {
+    fn record_checked(&mut self, about: &'static str, findings: impl IntoIterator<Item = Problem>) {
         if !self.completed_checks.contains(&about) {
             self.completed_checks.push(about);
         }
-        self.findings.extend(findings);
+        self.problems.extend(findings);
     }
 
     /// Records the result of a check, or the reason why it could not run.
-    fn check(&mut self, about: &'static str, checked: &Checked, finding: impl FnOnce(&str) -> Finding) {
+    fn check(&mut self, about: &'static str, checked: &Checked, finding: impl FnOnce(&str) -> Problem) {
         match checked {
             Ok(wrong) => self.record_checked(about, wrong.as_deref().map(finding)),
             Err(why) => self.record_skipped(about, why.clone()),
@@ -134,15 +146,16 @@ impl Diagnosis {
                 );
             }
             _ => {
-                let next = failure.next.clone().unwrap_or_else(|| "fix this error, then: muster doctor".to_owned());
+                let next =
+                    failure.next.as_deref().map_or_else(|| fix!["fix this error, then" => "muster doctor"], advice);
                 let why = "no command can reach the fleet from this machine";
-                self.record_checked("context", [Finding::problem("context", failure.message.clone(), why, next)]);
+                self.record_checked("context", [broken("context", failure.message.clone(), why, next)]);
             }
         }
     }
 
     fn has_problem(&self) -> bool {
-        self.findings.iter().any(|finding| finding.severity == Severity::Problem)
+        self.problems.iter().any(|problem| problem.severity() == Severity::Broken)
     }
 
     /// Renders the human-readable report. Names and reasons are untrusted, so each line is escaped
@@ -150,14 +163,20 @@ impl Diagnosis {
     pub(crate) fn render(&self) -> String {
         let mut lines = vec![format!("This host: {}.\n", self.this_host)];
         lines.extend((!self.sentence.is_empty()).then(|| format!("The fleet: {}\n", self.sentence)));
-        for Finding { severity, about, what, why, fix } in &self.findings {
-            let severity = if *severity == Severity::Problem { "PROBLEM" } else { "WARNING" };
-            lines.push(format!("{severity}  {about}: {}", plain(what)));
-            lines.push(format!("   why:  {}", plain(why)));
-            lines.push(format!("   fix:  {}\n", plain(fix)));
+        for problem in &self.problems {
+            let label = match (problem.kind(), problem.severity()) {
+                (Kind::InProgress, _) => "WORKING",
+                (_, Severity::Broken) => "PROBLEM",
+                _ => "WARNING",
+            };
+            let why = problem.effects.iter().chain([&problem.reason]).filter(|text| !text.is_empty());
+            lines.push(format!("{label}  {}: {}", topic(problem), plain(&problem.what)));
+            lines.push(format!("   why:  {}", plain(&Vec::from_iter(why.cloned()).join("; "))));
+            lines.push(format!("   fix:  {}\n", plain(&problem.fix_line())));
         }
-        let count = |severity| self.findings.iter().filter(|finding| finding.severity == severity).count();
-        lines.push(match (count(Severity::Problem), count(Severity::Warning)) {
+        let faults = self.problems.iter().filter(|problem| problem.kind() != Kind::InProgress);
+        let broken = faults.clone().filter(|problem| problem.severity() == Severity::Broken).count();
+        lines.push(match (broken, faults.count() - broken) {
             (0, 0) if self.completed_checks.is_empty() => "Nothing could be checked.".to_owned(),
             (0, 0) => "No problems found.".to_owned(),
             (problems, warnings) => format!("Problems: {problems}. Warnings: {warnings}."),

@@ -54,7 +54,7 @@ pub(super) async fn run(
         OperationCommand::Describe { operation } => {
             let operation = get(&operation, session).await?;
             print(&operation, &output::fields(&operation).render(), console)?;
-            console.next(&plain(&operation.next));
+            console.next(&plain(&muster_proto::fix_sentence(&operation.stopped.unwrap_or_default().fix)));
             Ok(())
         }
         OperationCommand::Wait { operation } => {

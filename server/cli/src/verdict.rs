@@ -53,7 +53,11 @@ mod tests {
     #[test]
     fn verdict_of_a_hostile_or_newer_server_is_escaped_and_counts_as_broken() {
         let text = "\u{1b}[2J";
-        let problem = Problem { kind: 7, severity: 7, ..Problem::new(Kind::Failed, text, text, text, text) };
+        let problem = Problem {
+            kind: 7,
+            severity: 7,
+            ..Problem::new(Kind::Failed, text, text, text, muster_proto::fix!["{text}"])
+        };
         let verdict = printable(Verdict { sentence: text.into(), problems: vec![problem], ..Verdict::default() });
         let json = serde_json::to_string(&verdict).unwrap();
         assert!(!json.contains("u001b") && json.contains(r#""severity":"broken""#), "{json}");

@@ -4,21 +4,19 @@
 use muster_model::claim;
 use muster_model::condition::{CRASH_LOOPING, ClusterCondition as Type};
 use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
+use muster_proto::{Fix, fix};
 
 use super::{FleetView, Kind, Problem, configuration, control_planes, truncated_list};
 use crate::maintenance::data_pause;
 use crate::show::{self, cluster_name};
 
-/// Precedes the fix in a condition's message, if only the replicated state can tell which command works.
-const FIX: &str = ". Fix: ";
-
 /// Returns the hint for diagnosing the failing static Pod `component` on `node`.
-pub(super) fn inspect_pod(node: &str, component: &str) -> String {
+pub(super) fn inspect_pod(node: &str, component: &str) -> Fix {
     let (node, component) = (claim::word(node), claim::word(component));
-    format!(
-        "to read its log: `muster logs {node} --unit {component}`; on the machine, check its manifest in \
-         /etc/kubernetes/manifests"
-    )
+    fix![
+        "to read its log" => "muster logs {node} --unit {component}";
+        "on the machine, check its manifest in /etc/kubernetes/manifests";
+    ]
 }
 
 /// Converts a cluster condition into a problem with a description and a fix.
@@ -26,7 +24,6 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
     let (name, what) = (cluster_name(cluster), headline(cluster, kind, condition));
     // A drift message may quote the values of flags, and problems are copied to support bundles.
     let message = Some(condition.message.as_str()).filter(|message| !message.is_empty() && kind != Type::Drifted);
-    let message = message.and_then(|it| if condition.reason == "StaleKeys" { it.split(FIX).next() } else { Some(it) });
     let reason =
         message.into_iter().chain([show::condition_summary(condition).as_str()]).collect::<Vec<_>>().join("; ");
     let problem_kind = match kind {
@@ -36,7 +33,7 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
         _ if configuration::covers(kind) => Kind::ConfigurationMismatch,
         _ => Kind::ClusterUnhealthy,
     };
-    let problem = Problem::new(problem_kind, &name, &what, &reason, &fix(known, cluster, kind, condition));
+    let problem = Problem::new(problem_kind, &name, &what, &reason, fix(known, cluster, kind, condition));
     Problem { condition: Some(<&str>::from(kind).to_owned()), ..problem }
 }
 
@@ -94,6 +91,8 @@ pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> 
         (Type::NodesReady, "NodeMissing") => format!("Nodes of {name} were deleted: {nodes}"),
         (Type::NodesReady, _) => format!("Nodes of {name} are not Ready: {nodes}"),
         (Type::NodeResourcesAvailable, _) => format!("{name} is short of resources{on}, so Pods are evicted"),
+        (Type::KubeletsReachable, _) => format!("an API server of {name} does not reach the kubelet{on}"),
+        (Type::PodSandboxesReady, _) => format!("new Pods of {name} do not start{on}"),
         (Type::DnsReady, "Starting") => format!("the DNS of {name} has not started yet"),
         (Type::DnsReady, _) => format!("the DNS of {name} has no ready endpoints"),
         (Type::AddonsReady, "Failed") => format!("an add-on of {name} could not be applied"),
@@ -108,130 +107,162 @@ pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> 
     }
 }
 
-fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
+fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Fix {
     let (name, endpoint) = (cluster_name(cluster), show::endpoint(cluster));
-    let node = condition.nodes.first().map_or("NODE", String::as_str);
+    let node = &claim::word(condition.nodes.first().map_or("NODE", String::as_str));
     match (kind, condition.reason.as_str()) {
+        _ if !condition.fix.is_empty() => condition.fix.clone(),
         (Type::CertificatesValid, _) => fix_certificates(cluster, condition),
         (_, "Unreachable") => {
-            "check that the API server runs, and that either a control plane's agent is connected or \
-                               the servers can reach the control planes"
-                .to_owned()
+            fix![
+                "check that the API server runs, and that either a control plane's agent is connected or the \
+                     servers can reach the control planes";
+            ]
         }
         _ if condition.status() == Status::Unknown => {
-            format!("to see what is unknown: `muster cluster describe {name}`")
+            fix!["to see what is unknown" => "muster cluster describe {name}"]
         }
-        (Type::EtcdDataIntact, _) => data_pause(cluster).map(|pause| pause.next.clone()).unwrap_or_default(),
+        (Type::EtcdDataIntact, _) => data_pause(cluster).map(|pause| pause.fix.clone()).unwrap_or_default(),
         (Type::EtcdQuorum | Type::EtcdMembersReady, _) => fix_members(known, cluster, kind, condition),
         (Type::EtcdWritable, reason) => fix_alarm(reason),
-        (Type::EtcdSpaceAvailable, reason) => fix_space(reason).to_owned(),
+        (Type::EtcdSpaceAvailable, reason) => fix_space(reason),
         (Type::ApiAccess, "Forbidden") if cluster.credentials.is_none() => {
-            "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, see why: `muster events`".to_owned()
+            fix![
+                "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, see why" => "muster events";
+            ]
         }
-        (Type::ApiAccess, "Unauthorized" | "Forbidden" | "NoKey") => format!(
-            "to print the permissions that it needs: `muster cluster rbac {name} --link user:NAME`; to replace its \
-             credentials: `muster cluster credentials {name} --kubeconfig FILE`"
-        ),
-        (_, "Untrusted") => "check that the API server's certificate is valid, and from the cluster's CA".to_owned(),
+        (Type::ApiAccess, "Unauthorized" | "Forbidden" | "NoKey") => fix![
+            "to print the permissions that it needs" => "muster cluster rbac {name} --link user:NAME";
+            "to replace its credentials" => "muster cluster credentials {name} --kubeconfig FILE";
+        ],
+        (_, "Untrusted") => fix!["check that the API server's certificate is valid, and from the cluster's CA"],
         (Type::ApiAccess, _) => {
-            "check the load and the log of the API servers: `muster logs NODE --unit kube-apiserver`".to_owned()
+            fix![
+                "check the load and the log of the API servers" => "muster logs NODE --unit kube-apiserver";
+            ]
         }
-        (Type::VirtualIpReady, reason) => fix_virtual_ip(reason).to_owned(),
+        (Type::VirtualIpReady, reason) => fix_virtual_ip(reason),
         (Type::EndpointReady, _) => {
-            format!("check the load balancer, virtual IP address or DNS record of {endpoint}, and its backends")
+            fix![
+                "check the load balancer, virtual IP address or DNS record of {endpoint}, and its backends";
+            ]
         }
         (Type::ApiServersReady, _) => inspect_pod(node, "kube-apiserver"),
         (Type::ControllerManagerReady, _) => inspect_pod(node, "kube-controller-manager"),
         (Type::SchedulerReady, _) => inspect_pod(node, "kube-scheduler"),
-        (Type::NodesReady, "NodeMissing") => format!(
-            "on the machine: `systemctl restart kubelet`; if it is gone for good: `muster node remove {} --powered-off`",
-            claim::word(node)
-        ),
+        (Type::NodesReady, "NodeMissing") => fix![
+            "on the machine" => "systemctl restart kubelet";
+            "if it is gone for good" => "muster node remove {node} --powered-off";
+        ],
         (Type::NodesReady, _) => {
-            let node = claim::word(node);
-            format!("`kubectl describe node {node}`; if its machine is gone for good: `kubectl delete node {node}`")
+            fix![
+                "" => "kubectl describe node {node}";
+                "if its machine is gone for good" => "kubectl delete node {node}";
+            ]
         }
         (Type::NodeResourcesAvailable, reason) => fix_pressure(reason),
-        (Type::DnsReady, _) => "`kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns`".to_owned(),
+        (Type::KubeletsReachable, _) => fix![
+            "let the control planes reach port 10250 of the Node's address" => "kubectl get node {node} -o wide";
+            "if the kubelet refuses the request or has no certificate" => "muster logs {node} --unit kubelet";
+        ],
+        (Type::PodSandboxesReady, _) => fix![
+            "to see each Pod's error" => "kubectl get events -A --field-selector reason=FailedCreatePodSandBox";
+            "for the node's failed checks" => "muster describe node {node}";
+        ],
+        (Type::DnsReady, _) => {
+            fix!["" => "kubectl -n kube-system describe deployment,pods -l 'k8s-app in (kube-dns,coredns)'"]
+        }
         (Type::AddonsReady, reason) => fix_addon(&name, reason),
-        (Type::SnapshotRecent, _) => format!("fix the cause, then: `muster cluster snapshot take {name}`"),
+        (Type::SnapshotRecent, _) => fix!["fix the cause, then" => "muster cluster snapshot take {name}"],
         (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
     }
 }
 
-fn fix_members(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
-    let (name, node) = (cluster_name(cluster), condition.nodes.first().map_or("NODE", String::as_str));
+fn fix_members(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Fix {
+    let (name, member) = (cluster_name(cluster), condition.nodes.first().map_or("NODE", String::as_str));
+    let (node, removal) = (claim::word(member), |when| control_planes::removal(known, cluster, member, when));
     match (kind, condition.reason.as_str()) {
-        (Type::EtcdQuorum, _) if condition.message.contains(CRASH_LOOPING) => format!(
-            "fix the error that etcd logs, and do not reset any control plane. If its data is damaged on most of \
-             them (docs/clusters/restore-etcd.md): `muster cluster restore {name}`"
-        ),
-        (Type::EtcdMembersReady, _) if condition.message.contains(CRASH_LOOPING) => format!(
-            "fix the error that etcd logs. If this member's data is damaged: {}",
-            control_planes::removal(known, cluster, node)
-        ),
-        (Type::EtcdQuorum, _) => format!(
-            "start the control planes that are down, and do not reset any of them. Where one runs: \
-             `muster logs NODE --unit etcd`; only if most of them are lost for good: `muster cluster restore {name}`"
-        ),
-        (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
-            "to remove it: {}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
-             the machine: `systemctl restart kubelet`",
-            control_planes::member_removal(known, cluster, node)
-        ),
-        (Type::EtcdMembersReady, "LearnerNotPromoted") => {
-            let remove = control_planes::remove_member_command(cluster, node);
-            format!("finish the join of its machine; if that is gone: {remove}")
+        (Type::EtcdQuorum, _) if condition.message.contains(CRASH_LOOPING) => fix![
+            "fix the error that etcd logs, and do not reset any control plane. If its data is damaged on most of them \
+             (docs/clusters/restore-etcd.md)" => "muster cluster restore {name}"
+        ],
+        (Type::EtcdMembersReady, _) if condition.message.contains(CRASH_LOOPING) => {
+            removal("fix the error that etcd logs. If this member's data is damaged")
         }
-        _ => format!(
-            "start its machine, or if it runs: `muster logs {} --unit etcd`; if it is gone for good: {}",
-            claim::word(node),
-            control_planes::removal(known, cluster, node)
-        ),
+        (Type::EtcdQuorum, _) => fix![
+            "start the control planes that are down, and do not reset any of them. Where one runs"
+                => "muster logs NODE --unit etcd";
+            "only if most of them are lost for good" => "muster cluster restore {name}";
+        ],
+        (Type::EtcdMembersReady, "MemberWithoutNode") => {
+            let keep = fix![
+                "kubeadm reset does not remove a member once its Node is deleted. To keep it, on the machine"
+                    => "systemctl restart kubelet"
+            ];
+            [control_planes::member_removal(known, cluster, member, "to remove it"), keep].concat()
+        }
+        (Type::EtcdMembersReady, "LearnerNotPromoted") => {
+            control_planes::remove_member(cluster, member, "finish the join of its machine; if that is gone")
+        }
+        _ => {
+            let inspect = fix!["start its machine, or if it runs" => "muster logs {node} --unit etcd"];
+            [inspect, removal("if it is gone for good")].concat()
+        }
     }
 }
 
-fn fix_addon(name: &str, reason: &str) -> String {
+fn fix_addon(name: &str, reason: &str) -> Fix {
     match reason {
-        "Failed" => "correct the add-on, then: `muster cluster apply -f FILE`".to_owned(),
-        _ => format!(
-            "to list the add-ons: `muster describe cluster {name}`; for details: `kubectl -n NAMESPACE describe KIND NAME`. \
-             To roll back, apply the previous cluster file"
-        ),
+        "Failed" => fix!["correct the add-on, then" => "muster cluster apply -f FILE"],
+        _ => fix![
+            "to list the add-ons" => "muster describe cluster {name}";
+            "for details" => "kubectl -n NAMESPACE describe KIND NAME";
+            "To roll back, apply the previous cluster file";
+        ],
     }
 }
 
-fn fix_pressure(reason: &str) -> String {
+fn fix_pressure(reason: &str) -> Fix {
     let action = match reason {
-        "DiskPressure" => "free disk space. To find the full file system: `df -h`, `df -i`",
-        "MemoryPressure" => "stop or limit what uses the memory. To find it: `ps aux --sort -rss`",
-        _ => "stop or limit what starts the processes and threads. To find it: `ps -eo nlwp,comm --sort -nlwp`",
+        "DiskPressure" => fix!["on the machine: free disk space. To find the full file system" => "df -h", "df -i"],
+        "MemoryPressure" => {
+            fix!["on the machine: stop or limit what uses the memory. To find it" => "ps aux --sort -rss"]
+        }
+        _ => fix![
+            "on the machine: stop or limit what starts the processes and threads. To find it"
+                => "ps -eo nlwp,comm --sort -nlwp"
+        ],
     };
     // The default of the kubelet's evictionPressureTransitionPeriod.
-    format!("on the machine: {action}. The kubelet reports the pressure for 5 more minutes")
+    [action, fix!["the kubelet reports the pressure for 5 more minutes"]].concat()
 }
 
-fn fix_space(reason: &str) -> &'static str {
+fn fix_space(reason: &str) -> Fix {
     match reason {
-        "JoinQuotaTooSmall" => "raise quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)",
+        "JoinQuotaTooSmall" => {
+            fix!["raise quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)"]
+        }
         _ => {
-            "on a control plane: `etcdctl defrag --cluster`; if that frees too little, delete objects or raise \
-              quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)"
+            fix![
+                "on a control plane" => "etcdctl defrag --cluster";
+                "if that frees too little, delete objects or raise quota-backend-bytes in the cluster file \
+                     (docs/troubleshooting/etcd-space.md)";
+            ]
         }
     }
 }
 
-fn fix_alarm(reason: &str) -> String {
+fn fix_alarm(reason: &str) -> Fix {
     match reason {
-        "NoSpace" => "on a control plane (docs/troubleshooting/etcd-space.md): `etcdctl compact REVISION`, \
-                      `etcdctl defrag --cluster`, `etcdctl alarm disarm`"
-            .to_owned(),
+        "NoSpace" => fix![
+            "on a control plane (docs/troubleshooting/etcd-space.md)" => "etcdctl compact REVISION", "etcdctl defrag --cluster", "etcdctl alarm disarm";
+        ],
         "Corrupt" => {
-            "replace that member (docs/clusters/replace-control-plane.md), then on a control plane: `etcdctl alarm \
-             disarm`"
-                .to_owned()
+            fix![
+                "replace that member (docs/clusters/replace-control-plane.md), then on a control plane" => "etcdctl alarm disarm";
+            ]
         }
-        _ => "on a control plane (docs/reference/conditions.md): `etcdctl alarm list`".to_owned(),
+        _ => fix!["on a control plane (docs/reference/conditions.md)" => "etcdctl alarm list"],
     }
 }
 
@@ -244,65 +275,63 @@ fn virtual_ip_headline(reason: &str, name: &str, on: &str) -> String {
     }
 }
 
-fn fix_virtual_ip(reason: &str) -> &'static str {
+fn fix_virtual_ip(reason: &str) -> Fix {
     match reason {
-        "MultipleHolders" => "allow VRRP (IP protocol 112) between the control planes in any firewalls",
-        "NotTheEndpoint" => "point the endpoint's DNS name at the virtual IP",
-        "Pending" => "check that the agents of all control planes are connected",
-        _ => "on a control plane (docs/provisioning/ha-endpoint.md): `journalctl -u muster-virtual-ip`",
+        "MultipleHolders" => fix!["allow VRRP (IP protocol 112) between the control planes in any firewalls"],
+        "NotTheEndpoint" => fix!["point the endpoint's DNS name at the virtual IP"],
+        "Pending" => fix!["check that the agents of all control planes are connected"],
+        _ => fix![
+            "on a control plane (docs/provisioning/ha-endpoint.md)" => "journalctl -u muster-virtual-ip";
+        ],
     }
 }
 
-fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
+fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> Fix {
     match (kind, condition.reason.as_str()) {
-        (Type::Drifted, _) if ["DaemonSet ", "Deployment "].iter().any(|it| condition.message.starts_with(it)) => {
-            format!(
-                "to see the local changes: `muster cluster describe {name}`. To keep them, declare them in an add-on \
-             (docs/clusters/add-ons.md); to discard them, on a control plane: `kubeadm upgrade node phase addon all`"
-            )
-        }
-        (Type::Drifted, _) => format!(
-            "to see the local changes: `muster cluster describe {name}`. To keep them, add the lines that it prints to the \
-             cluster file and apply it; to discard them: `muster cluster apply -f FILE --overwrite-drift`"
-        ),
+        (Type::Drifted, _) => fix![
+            "to see the local changes" => "muster cluster describe {name}";
+            "To keep them, add the lines that it prints to the cluster file and apply it; to discard them" => "muster cluster apply -f FILE --overwrite-drift";
+        ],
         (_, "RolloutCancelled") => {
-            "apply the new or the previous cluster file: `muster cluster apply -f FILE`".to_owned()
+            fix!["apply the new or the previous cluster file" => "muster cluster apply -f FILE"]
         }
-        (_, "NodesAhead") => "apply the current cluster file: `muster cluster apply -f FILE`".to_owned(),
+        (_, "NodesAhead") => fix!["apply the current cluster file" => "muster cluster apply -f FILE"],
         (_, "NodesLeftBehind") => {
-            "fix those nodes, then: `muster cluster apply -f FILE`; afterwards, for each that stays \
-             cordoned: `muster node uncordon NAME`"
-                .to_owned()
+            fix![
+                "fix those nodes, then" => "muster cluster apply -f FILE";
+                "afterwards, for each that stays cordoned" => "muster node uncordon NAME";
+            ]
         }
-        (_, "RolloutDeferred") => format!("to wait for it: `muster wait cluster/{name} --for ready`"),
+        (_, "RolloutDeferred") => fix!["to wait for it" => "muster wait cluster/{name} --for ready"],
         (_, "RolloutBlocked") => {
-            "once the API is available and any named cause is fixed: `muster cluster apply -f FILE`".to_owned()
+            fix![
+                "once the API is available and any named cause is fixed" => "muster cluster apply -f FILE";
+            ]
         }
-        (_, "Restored") => "apply the cluster file again: `muster cluster apply -f FILE`".to_owned(),
-        _ => format!("to see what the update waits for: `muster cluster describe {name}`"),
+        (_, "Restored") => fix!["apply the cluster file again" => "muster cluster apply -f FILE"],
+        _ => fix!["to see what the update waits for" => "muster cluster describe {name}"],
     }
 }
 
-fn fix_certificates(cluster: &Cluster, condition: &Condition) -> String {
-    let name = cluster.spec.as_ref().map_or("", |spec| &spec.name);
-    let next = match condition.reason.as_str() {
-        "CAExpiring" | "CAExpiresSoon" => &format!("replace it: `muster cluster rotate-ca {name}`"),
-        "CAExpired" => &format!("replace it without an overlap: `muster cluster rotate-ca {name} --compromised`"),
-        "KeysExposed" => &format!(
-            "unlock or remove that node, then replace them again: `muster cluster rotate-ca {name} --compromised`"
-        ),
-        "StaleKeys" => condition.message.split_once(FIX).map_or("", |(_, fix)| fix),
-        "ManualRenewalDue" => {
-            "to list them: `muster describe node NAME`; have their CA sign new ones (docs/clusters/certificates.md)"
-        }
+fn fix_certificates(cluster: &Cluster, condition: &Condition) -> Fix {
+    let name = cluster_name(cluster);
+    match condition.reason.as_str() {
+        "CAExpiring" | "CAExpiresSoon" => fix!["replace it" => "muster cluster rotate-ca {name}"],
+        "CAExpired" => fix!["replace it without an overlap" => "muster cluster rotate-ca {name} --compromised"],
+        "KeysExposed" => fix![
+            "unlock or remove that node, then replace them again" => "muster cluster rotate-ca {name} --compromised"
+        ],
+        "ManualRenewalDue" => fix![
+            "to list them" => "muster describe node NAME";
+            "have their CA sign new ones (docs/clusters/certificates.md)";
+        ],
         "NotReported" => {
-            "check that the agent runs and is up to date; on the machine: `kubeadm certs check-expiration`"
+            fix!["check that the agent runs and is up to date; on the machine" => "kubeadm certs check-expiration"]
         }
         _ => {
-            let mut named =
-                cluster.control_plane_certificates.iter().filter(|it| condition.nodes.contains(&it.node_name));
-            named.find(|plane| !plane.next.is_empty()).map_or("", |plane| &plane.next)
+            let named = cluster.control_plane_certificates.iter().filter(|it| condition.nodes.contains(&it.node_name));
+            let of_renewal = named.map(|plane| plane.fix.clone()).find(|fix| !fix.is_empty());
+            of_renewal.unwrap_or_else(|| fix!["" => "muster cluster describe {name}"])
         }
-    };
-    if next.is_empty() { format!("`muster cluster describe {}`", cluster_name(cluster)) } else { next.to_owned() }
+    }
 }

@@ -1,6 +1,7 @@
 //! Problems of the fleet's scheduled backups.
 
 use muster_proto::admin::v1::ScheduledBackups;
+use muster_proto::fix;
 
 use super::{FleetView, Kind, Problem, Severity, duration_suffix, truncated_list};
 
@@ -13,7 +14,7 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
 }
 
 fn failure(known: &FleetView<'_>, backups: &ScheduledBackups) -> Option<Problem> {
-    let next = "fix the cause, then: `muster backup now`";
+    let next = fix!["fix the cause, then" => "muster backup now"];
     if !backups.overdue {
         let problem = Problem::new(Kind::BackupFailed, FLEET, "the last backup had an error", &backups.error, next);
         return (!backups.error.is_empty()).then_some(Problem { severity: Severity::Notice.into(), ..problem });
@@ -39,6 +40,9 @@ fn mismatch(backups: &ScheduledBackups) -> Option<Problem> {
     } else {
         return None;
     };
-    let next = "use the same destination, recipient, interval and keep under [backups] on every voter, and restart it";
+    let next = fix![
+        "use the same destination, recipient, interval and keep under [backups] on every voter, and \
+             restart it";
+    ];
     Some(Problem::new(Kind::BackupSettingsMismatch, FLEET, &what, reason, next))
 }

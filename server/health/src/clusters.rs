@@ -3,6 +3,7 @@
 
 use muster_model::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, EtcdMajority};
+use muster_proto::fix;
 
 use super::{FleetView, Kind, Problem, Severity, advice, configuration, expiry, truncated_list};
 use crate::maintenance;
@@ -43,9 +44,8 @@ fn certificates(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
 fn credentials(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let (name, left_s) = (cluster_name(cluster), -known.since(Some(cluster.credentials.as_ref()?.not_after.as_ref()?)));
     let what = format!("Muster's client certificate for {name} {}", expiry(left_s));
-    let fix = format!("`muster cluster credentials {name} --kubeconfig FILE`");
-    let problem =
-        Problem::new(Kind::CredentialsExpiring, &name, &what, "Muster cannot renew a user's kubeconfig", &fix);
+    let fix = fix!["" => "muster cluster credentials {name} --kubeconfig FILE"];
+    let problem = Problem::new(Kind::CredentialsExpiring, &name, &what, "Muster cannot renew a user's kubeconfig", fix);
     let severity = if left_s > 0 { Severity::Notice } else { Severity::Broken };
     (left_s < CREDENTIALS_SOON_S).then_some(Problem { severity: severity.into(), ..problem })
 }
@@ -54,7 +54,9 @@ fn user_bindings(cluster: &Cluster) -> Option<Problem> {
     let name = cluster.user_bindings_failed.then(|| cluster_name(cluster))?;
     let what = format!("the role bindings of Muster's users in {name} are outdated");
     let reason = "its API server is unreachable, or refuses changes of the ClusterRoleBindings muster:users:*";
-    let fix = "Muster keeps retrying; to see the error, on the leader: `journalctl -u muster --grep bindings`";
+    let fix = fix![
+        "Muster keeps retrying; to see the error, on the leader" => "journalctl -u muster --grep bindings";
+    ];
     Some(Problem::new(Kind::UserBindingsOutdated, &name, &what, reason, fix))
 }
 
@@ -67,7 +69,9 @@ fn stale_pki(cluster: &Cluster) -> Option<Problem> {
         newest.node_name,
         newest.stale_pki.join(", ")
     );
-    let next = "before a control plane joins, see \"Special cases\" in docs/clusters/etcd-snapshots.md";
+    let next = fix![
+        "before a control plane joins, see \"Special cases\" in docs/clusters/etcd-snapshots.md";
+    ];
     // This is only a notice: the cluster works, and its snapshots have the keys in use.
     Some(Problem { severity: Severity::Notice.into(), ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })
 }
@@ -76,7 +80,7 @@ fn etcd_majority(cluster: &Cluster) -> Option<Problem> {
     let (name, EtcdMajority { domain, nodes, voters }) = (cluster_name(cluster), cluster.etcd_majority.as_ref()?);
     let what = format!("{} of the {voters} etcd members of {name} share the domain {domain}", nodes.len());
     let reason = format!("{} have that label", truncated_list(nodes.iter().map(String::as_str)));
-    let fix = "spread the control planes over at least 3 domains: `muster node replace NAME`";
+    let fix = fix!["spread the control planes over at least 3 domains" => "muster node replace NAME"];
     let problem = Problem::new(Kind::EtcdInOneDomain, &name, &what, &reason, fix);
     Some(Problem { severity: Severity::Notice.into(), ..problem })
 }

@@ -9,6 +9,7 @@ use muster_proto::admin::v1::{
     node_maintenance::Step,
 };
 use muster_proto::enrolment::v1::Phase;
+use muster_proto::fix;
 
 use super::{FleetView, Kind, Problem, Severity, advice, configuration};
 use crate::maintenance;
@@ -66,7 +67,7 @@ impl Subject<'_> {
     fn problems(&self, of_machines: &mut [Problem]) -> Vec<Problem> {
         let all = show::unhealthy(self.cluster).filter(|it| !configuration::covers(it.0));
         let all: Vec<Unhealthy<'_>> = all.filter(|it| !self.is_about_machines(*it)).collect();
-        let mut problems = Vec::new();
+        let (mut problems, mut planned) = (Vec::new(), Vec::new());
         for &(kind, condition) in all.iter().filter(|it| self.root_cause(&all, **it).0 == it.0) {
             let effects = all.iter().filter(|it| it.0 != kind && self.root_cause(&all, **it).0 == kind);
             let headline = |(kind, condition): Unhealthy<'_>| advice::headline(self.cluster, kind, condition);
@@ -76,6 +77,9 @@ impl Subject<'_> {
                 effects.insert(0, headline((kind, condition)));
                 machine.severity = machine.severity.min(i32::from(severity));
                 add_effects(machine, effects);
+            } else if severity == Severity::Notice && self.is_planned((kind, condition)) {
+                effects.insert(0, headline((kind, condition)));
+                planned.extend(effects);
             } else {
                 let mut problem = Problem {
                     severity: severity.into(),
@@ -86,9 +90,45 @@ impl Subject<'_> {
             }
         }
         if !all.iter().any(|(kind, it)| kind.affects_control_plane() && it.status() == Status::False) {
-            problems.extend(self.planes.iter().filter_map(|node| self.static_pods(node)));
+            for problem in self.planes.iter().filter_map(|node| self.static_pods(node)) {
+                match problem.severity() {
+                    Severity::Notice => planned.push(problem.what),
+                    _ => problems.push(problem),
+                }
+            }
         }
+        problems.extend(self.progress(planned));
         problems
+    }
+
+    /// Checks whether Muster's own work explains a condition that needs no attention.
+    fn is_planned(&self, (kind, condition): Unhealthy<'_>) -> bool {
+        let is_restarting = self.planes.iter().any(|node| self.is_restarting(node));
+        match kind {
+            _ if condition.status() == Status::Unknown => is_restarting,
+            Type::DnsReady | Type::AddonsReady => self.nodes.iter().any(|node| is_draining(node)),
+            Type::SnapshotRecent => false,
+            _ => true,
+        }
+    }
+
+    /// Returns a notice that names Muster's work, with the `effects` that it has at the moment.
+    fn progress(&self, effects: Vec<String>) -> Option<Problem> {
+        let name = cluster_name(self.cluster);
+        let restarting = Vec::from_iter(self.planes.iter().copied().filter(|node| self.is_restarting(node)));
+        let (verb, nodes) = match restarting.first() {
+            Some(node) if is_joining(self.known, node) => ("joining", restarting),
+            Some(_) => ("restarting the control plane on", restarting),
+            None => ("maintaining", self.nodes.iter().copied().filter(|node| is_draining(node)).collect()),
+        };
+        let what = format!("Muster is {verb} {} in {name}", show::node_names(nodes.iter().copied()));
+        let reason = format!("it is part of the cluster's {}", maintenance::work(self.cluster));
+        let reason = if verb == "joining" { "its components are starting" } else { &reason };
+        let fix = fix!["to follow the progress" => "muster cluster describe {name}"];
+        let mut notice = Problem::new(Kind::InProgress, &name, &what, reason, fix).with_severity(Severity::Notice);
+        let has_effects = !effects.is_empty();
+        add_effects(&mut notice, effects);
+        has_effects.then_some(notice)
     }
 
     /// Returns whether `condition` is a `NodesReady` condition that only repeats problems already
@@ -135,6 +175,9 @@ impl Subject<'_> {
         // A full disk or a lack of memory may cause other failures on its node, but does not follow from them.
         if effect == Type::NodeResourcesAvailable {
             return false;
+        } else if effect == Type::PodSandboxesReady {
+            // Its message quotes the kubelet's error, which no other condition does.
+            return false;
         } else if effect == Type::AddonsReady && matches!(of_effect.reason.as_str(), "Failed" | "Degraded") {
             // The message names the object, which no other condition does.
             return false;
@@ -176,6 +219,17 @@ impl Subject<'_> {
             {
                 return None;
             }
+            Type::KubeletsReachable | Type::PodSandboxesReady if !is_unreachable => {
+                let named = |node: &&&Node| condition.nodes.contains(&node.name);
+                let ids = Vec::from_iter(self.nodes.iter().filter(named).map(|node| &node.id));
+                let is_cause = |it: &&mut Problem| {
+                    it.kind() == Kind::CheckFailing
+                        && it.severity() == Severity::Broken
+                        && ids.len() == condition.nodes.len()
+                        && ids.iter().all(|id| it.nodes.contains(id))
+                };
+                return all.iter_mut().find(is_cause);
+            }
             Type::DnsReady if !is_unreachable => {
                 let has_ready_node = self.cluster.control_planes_ready + self.cluster.workers_ready > 0;
                 let is_cause = |it: &&mut Problem| {
@@ -196,10 +250,7 @@ impl Subject<'_> {
     fn severity(&self, (kind, condition): Unhealthy<'_>) -> Severity {
         let since = condition.last_transition_time.as_ref();
         let is_within = |seconds| since.is_some() && self.known.since(since) < seconds;
-        let is_draining = |node: &&Node| {
-            let step = show::step(node);
-            matches!(step, Step::Draining | Step::Working | Step::Returning | Step::Uncordoning | Step::Verifying)
-        };
+        let is_draining = |node: &&Node| is_draining(node);
         let is_expected = match kind {
             _ if condition.status() == Status::Unknown => {
                 is_within(UNKNOWN_GRACE_S) || self.is_caused_by_muster(condition)
@@ -255,10 +306,10 @@ impl Subject<'_> {
         let condition = show::find_condition(&node.conditions, NodeCondition::StaticPodsReady)?;
         let what = format!("on {}, {}", node.name, condition.message);
         let reason = format!("the agent reports that this control plane of {} does not work", node.cluster);
-        let component =
-            condition.message.split([' ', ',']).next().filter(|it| *it == "etcd" || it.starts_with("kube-"));
-        let fix = advice::inspect_pod(super::machines::argument(self.known, node), component.unwrap_or("COMPONENT"));
-        let problem = Problem::new(Kind::ControlPlaneDown, &node.name, &what, &reason, &fix);
+        let report = node.preflight.iter().flat_map(|report| report.stopped_pods.iter().chain(&report.unready_pods));
+        let component = report.map(String::as_str).next().unwrap_or("COMPONENT");
+        let fix = advice::inspect_pod(super::machines::argument(self.known, node), component);
+        let problem = Problem::new(Kind::ControlPlaneDown, &node.name, &what, &reason, fix);
         let severity = if self.is_restarting(node) { Severity::Notice } else { Severity::Broken };
         (condition.status() == Status::False).then(|| Problem {
             severity: severity.into(),
@@ -266,6 +317,11 @@ impl Subject<'_> {
             ..problem
         })
     }
+}
+
+/// Checks whether the node is between the beginning of its drain and the end of its health gates.
+fn is_draining(node: &Node) -> bool {
+    matches!(show::step(node), Step::Draining | Step::Working | Step::Returning | Step::Uncordoning | Step::Verifying)
 }
 
 /// Returns whether the node is currently joining. A join that takes too long is reported

@@ -21,7 +21,7 @@ pub(super) fn covers(kind: Type) -> bool {
 
 pub(super) fn problems(known: &FleetView<'_>, cluster: &Cluster) -> Vec<Problem> {
     let problem = |(kind, condition): (Type, &Condition)| {
-        let is_stopped = cluster.maintenance.as_ref().is_some_and(|it| !it.stopped.is_empty());
+        let is_stopped = cluster.maintenance.as_ref().is_some_and(|it| it.stopped.is_some());
         let severity = match condition.reason.as_str() {
             _ if kind == Type::Drifted => Severity::Broken,
             _ if show::is_rolling_out(condition) => return None,

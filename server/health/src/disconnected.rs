@@ -2,6 +2,7 @@
 //! for their pool.
 
 use muster_proto::admin::v1::{Node, disconnection::Cause as DisconnectCause};
+use muster_proto::{Fix, fix};
 
 use super::{FleetView, Kind, LISTED_NAMES_MAX, Problem, Severity, control_planes, duration_suffix, truncated_list};
 use crate::maintenance;
@@ -67,56 +68,61 @@ pub(super) fn of_pool(known: &FleetView<'_>, pool: &[&Node]) -> Vec<Problem> {
 }
 
 /// Returns the problem kind, reason and first suggested step for a type of disconnection.
-fn describe_disconnect(how: DisconnectCause) -> (Kind, &'static str, &'static str) {
+fn describe_disconnect(how: DisconnectCause) -> (Kind, &'static str, Fix) {
     match how {
         DisconnectCause::Silent => (
             Kind::Silent,
             "it stopped responding: its power is off, its network is down, or it hangs",
-            "check its power and network cable, and on its console: `ip address`; `ip route`",
+            fix!["check its power and network cable, and on its console" => "ip address", "ip route"],
         ),
         DisconnectCause::Closed => (
             Kind::AgentCrashed,
             "its agent closed the connection unexpectedly: it was killed, or crashed",
-            "on the machine: `systemctl restart muster-agent`; `journalctl -u muster-agent -n 50`",
+            fix![
+                "on the machine" => "systemctl restart muster-agent", "journalctl -u muster-agent -n 50";
+            ],
         ),
         DisconnectCause::Stopped => (
             Kind::AgentStopped,
             "its agent was stopped on purpose, or the machine was shut down",
-            "switch the machine on, or on the machine: `systemctl start muster-agent`",
+            fix!["switch the machine on, or on the machine" => "systemctl start muster-agent"],
         ),
         DisconnectCause::Unseen => (
             Kind::Disconnection,
             "its agent has not reconnected since its server stopped or closed the connection",
-            "check that the machine is running, and there: `systemctl status muster-agent`",
+            fix!["check that the machine is running, and there" => "systemctl status muster-agent"],
         ),
     }
 }
 
 /// Returns the suggested fix for a disconnected machine: inspect it, or remove it. Removal is
 /// suggested first if the machine has been disconnected for a long time.
-fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, inspect_command: &str) -> String {
+fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, inspect: Fix) -> Fix {
     // The fleet refuses to remove a cluster's only control plane.
     if one.node.only_control_plane {
-        return format!("{inspect_command}; do not remove it: it is the only control plane of its cluster");
+        return [inspect, fix!["do not remove it: it is the only control plane of its cluster"]].concat();
     }
-    let remove = format!("if it is gone for good: {}", control_planes::removal_of(known, one.node));
+    let remove = control_planes::removal_of(known, one.node, "if it is gone for good");
     if one.node.fenced {
-        format!("once it is repaired: `muster node unfence {}`; {remove}", super::machines::argument(known, one.node))
+        let name = super::machines::argument(known, one.node);
+        [fix!["once it is repaired" => "muster node unfence {name}"], remove].concat()
     } else if one.seconds >= GONE_S {
-        format!("{remove}; otherwise {inspect_command}")
+        [remove, introduced_by("otherwise ", inspect)].concat()
     } else {
-        format!("{inspect_command}; {remove}")
+        [inspect, remove].concat()
     }
 }
 
+fn introduced_by(words: &str, mut steps: Fix) -> Fix {
+    steps.iter_mut().take(1).for_each(|first| first.text.insert_str(0, words));
+    steps
+}
+
 fn machine_problem(known: &FleetView<'_>, one: &Disconnected<'_>) -> Problem {
-    let (name, (kind, reason, inspect_command)) = (label(one.node), describe_disconnect(one.how));
+    let (name, (kind, reason, inspect)) = (label(one.node), describe_disconnect(one.how));
     let what = format!("{name} is disconnected{}", duration_suffix(one.seconds));
     let reason = if one.node.fenced { FENCED } else { reason };
-    Problem {
-        nodes: vec![one.node.id.clone()],
-        ..Problem::new(kind, name, &what, reason, &advice(known, one, inspect_command))
-    }
+    Problem { nodes: vec![one.node.id.clone()], ..Problem::new(kind, name, &what, reason, advice(known, one, inspect)) }
 }
 
 /// Creates a single problem for several disconnected machines in one pool. The problem's duration
@@ -141,13 +147,11 @@ fn pool_problem(
                 .then(|| format!("{}: {}", truncated_list(names.into_iter()), describe_disconnect(how).1))
         });
     let reason = reasons.collect::<Vec<_>>().join(". ");
-    let next = format!(
-        "to list them: `muster get nodes --cluster {cluster} --pool {pool}`; begin with {}: {}",
-        label(latest.node),
-        advice(known, latest, describe_disconnect(latest.how).2)
-    );
+    let first = advice(known, latest, describe_disconnect(latest.how).2);
+    let list = fix!["to list them" => "muster get nodes --cluster {cluster} --pool {pool}"];
+    let next = [list, introduced_by(&format!("begin with {}: ", label(latest.node)), first)].concat();
     let nodes = all.iter().map(|one| one.node.id.clone()).collect();
-    Problem { nodes, ..Problem::new(Kind::PoolDisconnected, &subject, &what, &reason, &next) }
+    Problem { nodes, ..Problem::new(Kind::PoolDisconnected, &subject, &what, &reason, next) }
 }
 
 /// Returns why a machine is disconnected, or what its removal waits for. Returns `None` if it is connected.

@@ -6,7 +6,7 @@ use strum::VariantArray as _;
 use super::{Kind, Problem};
 
 /// Adds the problem's direct effect ahead of the conditions that it causes.
-pub(super) fn with_own(mut problem: Problem) -> Problem {
+pub fn with_own(mut problem: Problem) -> Problem {
     let condition = Type::VARIANTS.iter().find(|it| problem.condition() == <&str>::from(**it));
     let effect = condition.map_or_else(|| of_kind(problem.kind()), |it| of_condition(*it));
     if !effect.is_empty() {
@@ -28,6 +28,8 @@ fn of_condition(condition: Type) -> &'static str {
         Type::ControllerManagerReady => "without a controller manager, failed Pods are not replaced",
         Type::SchedulerReady => "without a scheduler, new Pods stay Pending",
         Type::NodesReady | Type::NodeResourcesAvailable => "no Pod is scheduled on an affected Node",
+        Type::KubeletsReachable => "kubectl logs, exec and port-forward fail for the Pods of an affected Node",
+        Type::PodSandboxesReady => "workloads that are scheduled on an affected Node stay down",
         Type::DnsReady => "Pods need it to resolve the names of Services",
         Type::AddonsReady => "workloads that need the add-on may fail",
         Type::SnapshotRecent => "a restore would lose every change since the last snapshot",
@@ -68,5 +70,24 @@ fn of_kind(kind: Kind) -> &'static str {
         Kind::CertificatesExpiring => "once a CA has expired, the certificates that it signed are rejected",
         Kind::CredentialsExpiring => "after its expiry, no machine can join that cluster",
         Kind::ApprovalQueueFull => "further machines are rejected until some are approved or removed",
+        Kind::InProgress => "",
+        Kind::Conflict => "nothing changes until that is resolved",
+        Kind::VersionUnsupported | Kind::SettingInvalid => "a component may not start",
+        Kind::SettingOverridden => "the node would keep running with the old value",
+        Kind::LocalChanges => "a setting that someone relies on may be lost",
+        Kind::ComponentReplaced => "it keeps its version until its own tool upgrades it",
+        Kind::SoftwareMissing => "the work would stop at the first node that needs it",
+        Kind::NodeUnavailable | Kind::DrainBlocked | Kind::Delayed => "the work waits",
+        Kind::NodeUnmanaged => "Muster cannot update such a Node",
+        Kind::NotInspected => "the plan may lack problems",
+        Kind::Downtime => "requests fail meanwhile",
+        Kind::ApiRemoved => "its clients fail after the upgrade",
+        Kind::NoRollback => "a failure must be repaired in place",
+        Kind::CredentialsRetired => "their holders lose access",
+        Kind::KeysKept => "whoever has had that access may keep it",
+        Kind::Reverted => "later changes are undone",
+        Kind::ReducedRedundancy => "one more failure may stop the cluster",
+        // `muster doctor` states the effect of each check.
+        Kind::ServerHost | Kind::Client | Kind::VersionSkew | Kind::EndpointUnreachable | Kind::FleetAtRisk => "",
     }
 }

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use muster_model::claim;
 use muster_model::facts::{
-    CLUSTER_MEMBER, DISK_DEGRADED, FOREIGN_CA, Finding, KUBELET_CERTIFICATE, KUBELET_DOWN, WAS_RESET,
+    ADOPTABLE, DISK_DEGRADED, FOREIGN_CA, Finding, KUBELET_CERTIFICATE, KUBELET_DOWN, WAS_RESET,
 };
 use muster_model::maintenance::drain::REBOOT_REQUIRED;
 use muster_model::requirements::NOT_CHECKED;
 use muster_proto::admin::v1::{FixStep, Node, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
+use muster_proto::fix;
 
 use super::machines::{argument, display_name};
 use super::{FleetView, Kind, Problem, Severity, maintenance, show, truncated_list};
@@ -39,19 +40,19 @@ const BREAKING: [(&[&str], &str, &str); 16] = [
     (&[FOREIGN_CA], "the kubelet does not trust the cluster's CA", "the kubelet cannot reach the API"),
 ];
 const NO_NETWORK: &str = "new Pods may get no network";
+const MAY_FAIL: &str = "Pods, a join, an update or the next boot may fail";
 const NO_PODS: &str = "Pods cannot start or keep running";
 /// The maximum number of checks that are reported for one cluster, and of machine IDs for one check.
 /// Machines name their checks, and must not make the fleet's status too large to send.
 const CHECKS_MAX: usize = 32;
 const NODES_MAX: usize = 100;
-/// The commands that an agent may suggest, each of which fixes its finding. Any other stays a
-/// quotation, because machines are untrusted.
-const TRUSTED_COMMANDS: [&str; 5] = [
-    "iptables -P FORWARD ACCEPT",
-    "modprobe br_netfilter",
-    "swapoff -a",
-    "sysctl -w net.ipv4.ip_forward=1",
-    "systemctl unmask kubelet",
+/// The command that fixes each of these checks. Machines are untrusted, so their own suggestions stay quotations.
+const COMMANDS: [(&str, &str); 5] = [
+    ("BridgeNetfilter", "modprobe br_netfilter"),
+    ("ForwardDrop", "iptables -P FORWARD ACCEPT"),
+    ("Forwarding", "sysctl -w net.ipv4.ip_forward=1"),
+    ("KubeletMasked", "systemctl unmask kubelet"),
+    ("Swap", "swapoff -a"),
 ];
 
 fn all(node: &Node) -> impl Iterator<Item = &Finding> {
@@ -62,7 +63,7 @@ fn all(node: &Node) -> impl Iterator<Item = &Finding> {
 fn cause(node: &Node, kind: Kind) -> Option<&Finding> {
     all(node).find(|finding| match kind {
         Kind::PreflightFailing => finding.fatal,
-        Kind::Adoption => finding.check == CLUSTER_MEMBER,
+        Kind::Adoption => ADOPTABLE.contains(&finding.check.as_str()),
         Kind::KubeletDown => finding.check == KUBELET_DOWN,
         Kind::NotReady => [WAS_RESET, KUBELET_CERTIFICATE, FOREIGN_CA].contains(&finding.check.as_str()),
         _ => false,
@@ -72,23 +73,40 @@ fn cause(node: &Node, kind: Kind) -> Option<&Finding> {
 /// Adds the check that has caused a machine's problem, with its message and fix.
 pub(super) fn explain(mut problem: Problem, node: &Node) -> Problem {
     let Some(finding) = cause(node, problem.kind()) else { return problem };
-    let (check, (seen, fix)) = (claim::word(&finding.check), finding.parts());
+    let check = claim::word(&finding.check);
     // The node's message already has the servers' own verdict on a joining machine.
     if finding.check == "Server" {
         return problem;
     }
-    problem.reason = claim::quote(&check, &seen.replace('`', ""));
+    problem.reason = claim::quote(&check, &finding.message.replace('`', ""));
     problem.check = Some(check);
-    problem.fix.splice(..0, fix.map(suggestion));
+    problem.fix.splice(..0, suggestion(finding));
     problem
 }
 
-fn suggestion(fix: &str) -> FixStep {
-    let commands = fix.split('`').skip(1).step_by(2).filter(|command| TRUSTED_COMMANDS.contains(command));
-    FixStep {
-        text: claim::quote("fix it on the machine", &fix.replace('`', "")),
-        commands: commands.map(str::to_owned).collect(),
-    }
+fn suggestion(finding: &Finding) -> Option<FixStep> {
+    let command = COMMANDS.iter().find(|(check, _)| *check == finding.check).map(|(_, command)| (*command).to_owned());
+    let text = claim::quote("fix it on the machine", &finding.fix.replace('`', ""));
+    (!finding.fix.is_empty()).then(|| FixStep { text, commands: Vec::from_iter(command) })
+}
+
+/// Returns the warnings of a plan that restarts components on some nodes: one for each check that any of them fails.
+/// `findings` has the name of a node with each of its findings.
+pub fn of_plan(findings: impl IntoIterator<Item = (String, Finding)>) -> Vec<Problem> {
+    let mut all = Vec::from_iter(findings);
+    all.sort_by(|one, other| (&one.1.check, &one.0).cmp(&(&other.1.check, &other.0)));
+    let warning = |same: &[(String, Finding)]| {
+        let ((_, finding), names) = (same.first()?, truncated_list(same.iter().map(|(name, _)| name.as_str())));
+        let check = claim::word(&finding.check);
+        Some(Problem {
+            effects: vec![breaking(&check).map_or(MAY_FAIL, |(_, effect)| effect).to_owned()],
+            reason: claim::reported(&finding.message),
+            fix: Vec::from_iter(suggestion(finding)),
+            check: Some(check.clone()),
+            ..Problem::of(Kind::CheckFailing, format!("the check {check} fails on {names}"))
+        })
+    };
+    all.chunk_by(|one, other| one.1.check == other.1.check).filter_map(warning).collect()
 }
 
 /// Returns the description and the effect of a check that breaks a joined node.
@@ -140,26 +158,26 @@ impl<'a> Failing<'a> {
                 None if check == REBOOT_REQUIRED => "a reboot is required".to_owned(),
                 None => format!("the check {check} fails"),
             };
-            let (what, (seen, hint)) = (format!("{what} on {names}"), finding.parts());
-            let reason = claim::quote(&format!("{check} on {}", display_name(node)), seen);
+            let (what, name) = (format!("{what} on {names}"), argument(known, node));
+            let reason = claim::quote(&format!("{check} on {}", display_name(node)), &finding.message);
             let fix = match check.as_str() {
-                REBOOT_REQUIRED => format!("`muster node reboot {}`", argument(known, node)),
-                _ => format!("to list all findings: `muster describe node {}`", argument(known, node)),
+                REBOOT_REQUIRED => fix!["" => "muster node reboot {name}"],
+                _ => fix!["to list all findings" => "muster describe node {name}"],
             };
             let effect = match breaking(&check) {
                 _ if !has_joined(node) && finding.fatal => "the machine cannot join",
                 Some((_, effect)) => effect,
                 None if check == REBOOT_REQUIRED => "updated packages are not in use yet",
-                None => "Pods, a join, an update or the next boot may fail",
+                None => MAY_FAIL,
             };
             let mut problem = Problem {
                 severity: severity.into(),
                 nodes: all.iter().take(NODES_MAX).map(|(node, _)| node.id.clone()).collect(),
                 effects: vec![effect.to_owned()],
                 check: Some(check),
-                ..Problem::new(Kind::CheckFailing, &names, &what, &reason, &fix)
+                ..Problem::new(Kind::CheckFailing, &names, &what, &reason, fix)
             };
-            problem.fix.splice(..0, hint.map(suggestion));
+            problem.fix.splice(..0, suggestion(finding));
             Some(problem)
         };
         let mut counts = BTreeMap::<&str, usize>::new();

@@ -35,6 +35,8 @@ use muster_proto::admin::v1::{
 };
 
 pub use disconnected::reason as disconnected_reason;
+pub use effects::with_own as with_effect;
+pub use findings::of_plan as check_warnings;
 pub use servers::{Outage, header as servers_header};
 
 /// Maximum number of names listed in one message.
@@ -44,7 +46,7 @@ const LISTED_NAMES_MAX: usize = 3;
 #[derive(Debug, Clone, Default)]
 pub struct FleetView<'a> {
     /// The machines. Those that are Ready lack their facts, and all of their preflight report but the
-    /// findings. All lack their timeline and CSRs.
+    /// findings and the static Pods that are down. All lack their timeline and CSRs.
     pub nodes: Vec<&'a Node>,
     /// The clusters. Their specs have only the name, the Kubernetes version and the endpoint.
     pub clusters: Vec<&'a Cluster>,
@@ -73,9 +75,17 @@ pub fn evaluate(known: &FleetView<'_>) -> Verdict {
     Verdict { sentence, problems, nodes_needing_attention }
 }
 
+/// Completes the problems of a plan for `cluster`. Each gets its effect, and `severity`.
+pub fn of_plan(cluster: &str, severity: Severity, problems: Vec<Problem>) -> Vec<Problem> {
+    let complete = |problem: Problem| Problem { subject: cluster.to_owned(), ..problem.with_severity(severity) };
+    problems.into_iter().map(complete).map(effects::with_own).collect()
+}
+
 fn problem_sentence(problems: &[Problem]) -> Option<String> {
-    let what = &problems.first()?.what;
+    let first = problems.iter().find(|problem| problem.kind() != Kind::InProgress).or(problems.first())?;
+    let what = &first.what;
     Some(match problems.iter().filter(|problem| problem.severity() != Severity::Notice).count() {
+        0 if first.kind() == Kind::InProgress => format!("In progress: {what}."),
         0 => format!("No action needed yet, but {what}."),
         1 => format!("1 problem: {what}."),
         needs => format!("{needs} problems. First: {what}."),

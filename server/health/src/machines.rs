@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_model::{
     claim,
     condition::{ClusterCondition, NodeCondition},
+    facts::ADOPTABLE,
 };
 use muster_proto::admin::v1::{Node, addon_status::Phase as AddonPhase, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
+use muster_proto::{Fix, fix};
 
 use super::{
     FleetView, Kind, LISTED_NAMES_MAX, MachineState, Problem, Severity, disconnected, duration_suffix, findings,
@@ -89,7 +91,8 @@ fn rebooting(nodes: &[&Node]) -> Option<Problem> {
     };
     let names = truncated_list(nodes.iter().map(|node| show::label(node)));
     let reason = format!("Muster has rebooted {names}, and waits for the Ready condition");
-    let problem = Problem::new(Kind::Rebooting, &names, &what, &reason, "to follow the progress: `muster get nodes`");
+    let problem =
+        Problem::new(Kind::Rebooting, &names, &what, &reason, fix!["to follow the progress" => "muster get nodes"]);
     Some(Problem {
         severity: Severity::Notice.into(),
         nodes: nodes.iter().map(|node| node.id.clone()).collect(),
@@ -107,7 +110,7 @@ fn rejoining(nodes: &[&Node]) -> Option<Problem> {
     let names: Vec<String> = nodes.iter().map(|node| display_name(node)).collect();
     let names = truncated_list(names.iter().map(String::as_str));
     let reason = format!("{names}: recognized by their device keys, they join as soon as their control plane is up");
-    let problem = Problem::new(Kind::Rejoining, &names, &what, &reason, "to follow them: `muster get nodes`");
+    let problem = Problem::new(Kind::Rejoining, &names, &what, &reason, fix!["to follow them" => "muster get nodes"]);
     Some(Problem {
         severity: Severity::Notice.into(),
         nodes: nodes.iter().map(|node| node.id.clone()).collect(),
@@ -138,7 +141,9 @@ fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind
             let has_changed_data = known.clusters.iter().any(|it| is_own(it) && maintenance::data_pause(it).is_some());
             (!has_changed_data).then_some(Kind::NodeMissing)
         }
-        (Phase::Preflight, _) if show::is_adoptable(node) => Some(Kind::Adoption),
+        (Phase::Preflight, _) if ADOPTABLE.iter().any(|check| show::finding(node, check).is_some()) => {
+            Some(Kind::Adoption)
+        }
         (_, HealthProblem::InstallFailing) => Some(Kind::InstallFailing),
         (_, HealthProblem::PreflightFailing) => Some(Kind::PreflightFailing),
         (_, HealthProblem::KubeletDown) => Some(Kind::KubeletDown),
@@ -215,36 +220,49 @@ fn problem_phrases(kind: Kind) -> (&'static str, &'static str) {
     }
 }
 
-fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> String {
-    let name = argument(known, node);
+fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> Fix {
+    let (name, command) = (argument(known, node), &node.next);
     match kind {
         Kind::PreflightFailing => {
-            "on the machine: `muster-agent preflight`, and fix what it reports; the agent checks again within 30 \
-             seconds"
-                .to_owned()
+            fix![
+                "on the machine" => "muster-agent preflight";
+                "fix what it reports; the agent checks again within 30 seconds";
+            ]
         }
         Kind::NodeMissing => {
-            format!(
-                "to register it again, on the machine: `systemctl restart kubelet`; to remove it: `muster node remove {name}`"
-            )
+            fix![
+                "to register it again, on the machine" => "systemctl restart kubelet";
+                "to remove it" => "muster node remove {name}";
+            ]
         }
-        Kind::Adoption => format!("`muster node adopt {name}`, or for all such machines: `muster node adopt --all`"),
+        Kind::Adoption => fix![
+            "" => "muster node adopt {name}";
+            "or for all such machines" => "muster node adopt --all";
+        ],
         Kind::KubeletDown => {
-            format!(
-                "to read its log: `muster logs {name} --unit kubelet`; once the cause is fixed, on the machine: `systemctl restart kubelet`"
-            )
+            fix![
+                "to read its log" => "muster logs {name} --unit kubelet";
+                "once the cause is fixed, on the machine" => "systemctl restart kubelet";
+            ]
         }
         Kind::Locked if node.keys_contested => {
-            format!(
-                "to read the new fingerprint, on the real machine: `muster-agent console`; then: `muster node unlock {name} --fingerprint FINGERPRINT`"
-            )
+            fix![
+                "to read the new fingerprint, on the real machine" => "muster-agent console";
+                "then" => "muster node unlock {name} --fingerprint FINGERPRINT";
+            ]
         }
         Kind::SecretsWithheld => {
-            format!("check the machine and `muster events`; if this is expected: `muster node unlock {name}`")
+            fix![
+                "check the machine and" => "muster events";
+                "if this is expected" => "muster node unlock {name}";
+            ]
         }
-        Kind::Locked => format!("`muster describe node {name}`; if this is expected: `muster node unlock {name}`"),
-        _ if !node.next.is_empty() => format!("`{}`", node.next),
-        _ => format!("`muster describe node {name}`"),
+        Kind::Locked => fix![
+            "" => "muster describe node {name}";
+            "if this is expected" => "muster node unlock {name}";
+        ],
+        _ if !command.is_empty() => fix!["" => "{command}"],
+        _ => fix!["" => "muster describe node {name}"],
     }
 }
 
@@ -253,7 +271,7 @@ fn machine_problem(known: &FleetView<'_>, kind: Kind, node: &Node) -> Problem {
     let time = if kind == Kind::Stuck { duration_suffix(in_phase_s(known, node)) } else { String::new() };
     let what = format!("{name} {}{time}", problem_phrases(kind).0);
     let reason = if kind == Kind::SecretsWithheld { &node.secrets_withheld } else { show::phase_reason(node) };
-    let problem = Problem::new(kind, &name, &what, reason, &next(known, kind, node));
+    let problem = Problem::new(kind, &name, &what, reason, next(known, kind, node));
     let severity = if matches!(kind, Kind::Approval | Kind::Adoption) { Severity::Decide } else { Severity::Broken };
     let problem = Problem { severity: severity.into(), nodes: vec![node.id.clone()], ..problem };
     findings::explain(problem, node)

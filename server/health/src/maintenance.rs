@@ -6,6 +6,7 @@ use muster_model::release::VersionNumbers;
 use muster_proto::admin::v1::{
     Cluster, FailedPatch, HeldPlace, Node, PendingPowerCut, SafetyPause, node_maintenance::Step,
 };
+use muster_proto::fix;
 
 use crate::show::{self, cluster_name};
 use crate::{FleetView, Kind, Problem, Severity, control_planes, duration_suffix, expiry, truncated_list};
@@ -26,7 +27,7 @@ pub(crate) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> 
     // The condition `EtcdDataIntact` reports that pause.
     pauses.filter(|pause| Some(*pause) != data_pause(cluster)).map(move |pause| {
         let what = format!("Muster has paused {name} ({})", pause.reason);
-        Problem::new(Kind::SafetyPause, &name, &what, &pause.message, &pause.next)
+        Problem::new(Kind::SafetyPause, &name, &what, &pause.message, pause.fix.clone())
     })
 }
 
@@ -40,17 +41,15 @@ pub(crate) fn held_places(known: &FleetView<'_>, cluster: &Cluster) -> Vec<Probl
             "{node_name} has not returned from its {cause}{duration}, and holds a place of pool {pool} in {name}"
         );
         let is_fenced = control_planes::node_of(known, cluster, node_name).map(|node| node.fenced);
-        let power_on = if cause == "power cut" && place.overdue && is_fenced == Some(false) {
-            format!("if it is off: `muster node power on {node_name} --cluster {name}`; ")
-        } else {
-            String::new()
-        };
-        let fix = format!(
-            "{power_on}if it will not return, let the pool's maintenance continue without it: `muster node release {node_name} \
-             --cluster {name}`"
-        );
+        let may_be_off = cause == "power cut" && place.overdue && is_fenced == Some(false);
+        let mut fix = fix![
+            "if it is off" => "muster node power on {node_name} --cluster {name}";
+            "if it will not return, let the pool's maintenance continue without it"
+                => "muster node release {node_name} --cluster {name}";
+        ];
+        fix.drain(..usize::from(!may_be_off));
         let severity = if place.overdue { Severity::Broken } else { Severity::Notice };
-        Problem { severity: severity.into(), ..Problem::new(Kind::MaintenanceWaiting, &name, &what, message, &fix) }
+        Problem { severity: severity.into(), ..Problem::new(Kind::MaintenanceWaiting, &name, &what, message, fix) }
     };
     cluster.maintenance.iter().flat_map(|maintenance| &maintenance.held_places).map(describe).collect()
 }
@@ -65,8 +64,8 @@ pub(crate) fn pending_power_cuts(known: &FleetView<'_>, cluster: &Cluster) -> Ve
         let what = format!("{operation} waits to cut the power of {nodes} in {name}");
         let left = expires.as_ref().map(|at| format!("; the request {}", expiry(-known.since(Some(at)))));
         let reason = format!("{message}{}", left.unwrap_or_default());
-        let fix = format!("to withdraw it: `muster operation cancel {operation}`");
-        let problem = Problem::new(Kind::MaintenanceWaiting, &name, &what, &reason, &fix);
+        let fix = fix!["to withdraw it" => "muster operation cancel {operation}"];
+        let problem = Problem::new(Kind::MaintenanceWaiting, &name, &what, &reason, fix);
         Problem { severity: Severity::Notice.into(), ..problem }
     };
     all.chunk_by(|one, next| one.operation == next.operation).map(describe).collect()
@@ -80,57 +79,62 @@ pub(crate) fn failed_patches(cluster: &Cluster) -> Vec<Problem> {
         let others = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
         let what = format!("the automatic patch of {name} has failed on {node_name}{others}");
         let option = if updates == OsUpdates::Security.word() { " --security" } else { "" };
-        let fix = format!(
-            "to see each node's error: `muster operation describe {operation}`; after correcting it: `muster node \
-             patch --cluster {name} --pool {pool}{option}`"
-        );
-        Problem::new(Kind::PatchFailed, &name, &what, message, &fix)
+        let fix = fix![
+            "to see each node's error" => "muster operation describe {operation}";
+            "after correcting it" => "muster node patch --cluster {name} --pool {pool}{option}";
+        ];
+        Problem::new(Kind::PatchFailed, &name, &what, message, fix)
     };
     cluster.maintenance.iter().flat_map(|maintenance| &maintenance.failed_patches).map(describe).collect()
 }
 
-pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
-    let (maintenance, name) = (cluster.maintenance.as_ref()?, cluster_name(cluster));
-    let work = match show::running_rollout(cluster) {
+/// Names the cluster's running rollout, or else its other maintenance.
+pub(crate) fn work(cluster: &Cluster) -> &'static str {
+    match show::running_rollout(cluster) {
         Some(rollout) if show::is_upgrade(rollout) => "upgrade",
         Some(rollout) if rollout.rotates_ca => "CA rotation",
         Some(_) => "rollout",
         None => "maintenance",
-    };
-    if !maintenance.stopped.is_empty() {
+    }
+}
+
+pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
+    let (maintenance, name) = (cluster.maintenance.as_ref()?, cluster_name(cluster));
+    let work = work(cluster);
+    if let Some(stopped) = &maintenance.stopped {
         let has_failed = |node: &&Node| node.cluster == name && show::step(node) == Step::Failed;
         let failed: Vec<&Node> = known.nodes.iter().copied().filter(has_failed).collect();
-        let (mut reason, mut next) = (maintenance.stopped.clone(), maintenance.next.clone());
+        let (mut reason, mut next) = (stopped.summary(), stopped.fix.clone());
         if failed.len() > 1 {
             reason = format!("{reason}. Failed nodes: {}", show::node_names(failed.iter().copied()));
-            if !next.contains("--all") {
-                next = format!("{next}; to retry all failed nodes: `muster node retry --all --cluster {name}`");
-            }
+            next.extend(fix!["to retry all failed nodes" => "muster node retry --all --cluster {name}"]);
         }
         let what = format!("the {work} of {name} has stopped");
-        let problem = Problem::new(Kind::MaintenanceStopped, &name, &what, &reason, &next);
+        let problem = Problem::new(Kind::MaintenanceStopped, &name, &what, &reason, next);
         return Some(Problem { nodes: failed.iter().map(|node| node.id.clone()).collect(), ..problem });
     }
     if let Some(version) = cancelled_among_control_planes(cluster) {
         let what = format!("the upgrade of {name} was cancelled before all control planes had {version}");
-        let next = format!("`muster cluster upgrade {name} --to {version}`");
+        let next = fix!["" => "muster cluster upgrade {name} --to {version}"];
         let why = "its API servers may run two versions";
-        return Some(Problem::new(Kind::MaintenanceStopped, &name, &what, why, &next));
+        return Some(Problem::new(Kind::MaintenanceStopped, &name, &what, why, next));
     }
     let seconds = known.since(maintenance.moved.as_ref());
     if seconds >= STALL_THRESHOLD_S {
         let what = format!("the {work} of {name} has made no progress{}", duration_suffix(seconds));
-        let next = format!("resolve what it is waiting for. To list the blockers: `muster cluster describe {name}`");
-        return Some(Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.waits.join("; "), &next));
+        let next = fix![
+            "resolve what it is waiting for. To list the blockers" => "muster cluster describe {name}";
+        ];
+        return Some(Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.waits.join("; "), next));
     }
     if !maintenance.key_removal.is_empty() {
         let what = format!("an encryption key is being removed from a control plane of {name}");
-        let next = format!("to see the progress: `muster cluster describe {name}`");
-        let removal = Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.key_removal, &next);
+        let next = fix!["to see the progress" => "muster cluster describe {name}"];
+        let removal = Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.key_removal, next);
         return Some(Problem { severity: Severity::Notice.into(), ..removal });
     }
-    let (what, next) = (format!("the {work} of {name} is paused"), format!("`muster cluster resume {name}`"));
-    let paused = Problem::new(Kind::MaintenanceWaiting, &name, &what, "no further machine is taken down", &next);
+    let (what, next) = (format!("the {work} of {name} is paused"), fix!["" => "muster cluster resume {name}"]);
+    let paused = Problem::new(Kind::MaintenanceWaiting, &name, &what, "no further machine is taken down", next);
     maintenance.paused.then_some(Problem { severity: Severity::Notice.into(), ..paused })
 }
 

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{CertificateExpiry, Server, Status, server::State};
+use muster_proto::fix;
 
 use super::{FleetView, Kind, Problem, Severity, Verdict, effects, expiry, problem_sentence, truncated_list};
 
@@ -47,22 +48,29 @@ fn outage_problem(outage: Outage<'_>, confirmed: Option<Timestamp>) -> Problem {
                 "they are down, are waiting for quorum, or can't be reached from here{last}; running clusters keep \
                  working. {why}"
             )),
-            "on each server's host: `systemctl start muster`; if they run, test each with: `muster doctor`; if all \
-             disks are lost (docs/troubleshooting/disaster-recovery.md): `muster server init --restore`",
+            fix![
+                "on each server's host" => "systemctl start muster";
+                "if they run, test each with" => "muster doctor";
+                "if all disks are lost (docs/troubleshooting/disaster-recovery.md)" => "muster server init --restore";
+            ],
         ),
         Outage::Refused(why) => (
             Kind::Refused,
             "the servers reject this user",
             one_line(why),
-            "an administrator can give you access again: `muster user add NAME --role ROLE --to FOLDER`",
+            fix![
+                "an administrator can give you access again" => "muster user add NAME --role ROLE --to FOLDER";
+            ],
         ),
         Outage::NoQuorum => (
             Kind::NoQuorum,
             "the servers have no quorum",
             format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
-            "find the servers that are down: `muster server list --stale`; on their hosts: `systemctl start muster`; \
-             if most are lost for good, on one that is left (docs/troubleshooting/disaster-recovery.md): \
-             `muster storage force-new-cluster`",
+            fix![
+                "find the servers that are down" => "muster server list --stale";
+                "on their hosts" => "systemctl start muster";
+                "if most are lost for good, on one that is left (docs/troubleshooting/disaster-recovery.md)" => "muster storage force-new-cluster";
+            ],
         ),
     };
     Problem::new(kind, FLEET, what, &reason, next)
@@ -84,17 +92,18 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
 /// fleet cannot be reported as healthy without it.
 fn no_leader(status: &Status) -> Option<Problem> {
     let reason = "the servers may be electing one, which takes about a second; changes wait for it";
-    let problem = Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, "try again: `muster status`");
+    let problem =
+        Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, fix!["try again" => "muster status"]);
     let is_unknown = members(status).any(|server| server.state() == State::Unknown);
     is_unknown.then_some(Problem { severity: Severity::Notice.into(), ..problem })
 }
 
 fn of_server(server: &Server) -> Option<Problem> {
-    let Server { id, address, .. } = server;
+    let Server { id, address, next, .. } = server;
     let subject = format!("server {id}");
     if server.state() == State::Pending {
         let what = format!("{subject} ({address}) requests to join");
-        let problem = Problem::new(Kind::Approval, &subject, &what, &server.message, &format!("`{}`", server.next));
+        let problem = Problem::new(Kind::Approval, &subject, &what, &server.message, fix!["" => "{next}"]);
         return Some(Problem { severity: Severity::Decide.into(), ..problem });
     }
     if server.state() != State::Unreachable {
@@ -104,18 +113,22 @@ fn of_server(server: &Server) -> Option<Problem> {
         "learner" => "it cannot be promoted until it has caught up",
         _ => "the fleet stops if its voters lose quorum",
     };
-    let next = format!(
-        "on its host: `systemctl start muster`; to see why it exited: `journalctl -u muster -n 50`; if it runs, open \
-         port 9446 between the servers; if it is lost for good: `muster server remove {id}`, and let another one join"
-    );
+    let next = fix![
+        "on its host" => "systemctl start muster";
+        "to see why it exited" => "journalctl -u muster -n 50";
+        "if it runs, open port 9446 between the servers; if it is lost for good" => "muster server remove {id}";
+        "let another one join";
+    ];
     let what = format!("{subject} ({address}) does not answer");
-    Some(Problem::new(Kind::ServerDown, &subject, &what, &format!("{}; {matters}", server.message), &next))
+    Some(Problem::new(Kind::ServerDown, &subject, &what, &format!("{}; {matters}", server.message), next))
 }
 
 fn rollback(status: &Status) -> Option<Problem> {
     let what = "the servers' data was rolled back to an older copy";
-    let next = "repeat all locks, removals and revocations made since then: \"Server data was rolled back\" in \
-         docs/troubleshooting/disaster-recovery.md";
+    let next = fix![
+        "repeat all locks, removals and revocations made since then: \"Server data was rolled back\" in \
+             docs/troubleshooting/disaster-recovery.md";
+    ];
     (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataRolledBack, FLEET, what, &status.rollback, next))
 }
 
@@ -123,15 +136,20 @@ fn full_queue(status: &Status) -> Option<Problem> {
     let (first, all) = (status.full_networks.first()?, truncated_list(status.full_networks.iter().map(String::as_str)));
     let what = format!("the approval queue is full for machines from {all}");
     let prefix = if first.contains(':') { "/64" } else { "" };
-    let fix = format!("approve those that are yours, or: `muster node remove --waiting --from {first}{prefix}`");
-    let problem = Problem::new(Kind::ApprovalQueueFull, FLEET, &what, "too many of them wait for approval", &fix);
+    let fix = fix![
+        "approve those that are yours, or" => "muster node remove --waiting --from {first}{prefix}";
+    ];
+    let problem = Problem::new(Kind::ApprovalQueueFull, FLEET, &what, "too many of them wait for approval", fix);
     Some(Problem { severity: Severity::Decide.into(), ..problem })
 }
 
 fn expiring_ca(known: &FleetView<'_>, ca: &CertificateExpiry) -> Option<Problem> {
     let left_s = -known.since(Some(ca.not_after.as_ref()?));
     let reason = "the servers should have renewed it a year before its expiry";
-    let fix = "to see what blocks the renewal: `muster events`; to create a new CA: `muster ca rotate`";
+    let fix = fix![
+        "to see what blocks the renewal" => "muster events";
+        "to create a new CA" => "muster ca rotate";
+    ];
     let what = format!("{} {}", ca.name, expiry(left_s));
     (left_s < CA_SOON_S && ca.name.starts_with("fleet/"))
         .then(|| Problem::new(Kind::CertificatesExpiring, FLEET, &what, reason, fix))

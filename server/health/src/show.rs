@@ -107,7 +107,7 @@ pub fn is_being_removed(node: &Node) -> bool {
 /// `None` if the node has started to join or to be adopted.
 pub fn finding(node: &Node, check: &str) -> Option<String> {
     let report = node.preflight.as_deref().filter(|_| node.steps.is_empty())?;
-    report.finding(check).map(|finding| finding.message.clone())
+    report.finding(check).map(ToString::to_string)
 }
 
 /// Checks whether the machine can be adopted: it reports that it is already running as the

@@ -18,6 +18,7 @@ pub fn ago(seconds_ago: i64) -> Option<muster_proto::Timestamp> {
 /// Creates a condition that has had its status for an hour.
 pub fn mk_condition(kind: &str, status: ConditionStatus, reason: &str, nodes: &[&str]) -> Condition {
     Condition {
+        fix: Vec::new(),
         r#type: kind.into(),
         status: status.into(),
         reason: reason.into(),

@@ -3,7 +3,7 @@
 //!
 //! The leader may read and patch Nodes, read CSRs, approve kubelet CSRs, and read kubeadm's
 //! ConfigMaps. It may list, evict and delete Pods to drain a node, and read Leases, EndpointSlices,
-//! workloads and the namespace `kube-system` to check the health of the cluster and its add-ons.
+//! Events, workloads, the namespace `kube-system` and its Pods' logs to check the health of the cluster and its add-ons.
 //! It may read `cluster-info` and revoke public access to it. In a cluster that
 //! Muster created, it may also delete kubeadm's two CSR auto-approval bindings.
 //!
@@ -22,8 +22,8 @@ use super::cluster_configuration::CONFIG_MAP;
 use super::discovery::{CLUSTER_INFO, CLUSTER_INFO_BINDING, CLUSTER_INFO_NAMESPACE};
 use super::group::{BootstrapGroup, GroupError, Role};
 use super::rbac::{
-    CsrApproval, KUBEADM_APPROVAL_BINDINGS, KUBELET_CLIENT_BINDING, RBAC, Scope, group_subject, named_rule, rights,
-    rule,
+    CsrApproval, KUBEADM_APPROVAL_BINDINGS, KUBELET_CLIENT_BINDING, KUBELET_CONFIGURATION, RBAC, Scope, group_subject,
+    named_rule, rights, rule,
 };
 use super::token_secret::NAMESPACE;
 use super::user_rbac;
@@ -123,7 +123,8 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
     let policy_kinds = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];
     let join_objects = rights(cluster, true, CsrApproval::Auto)?;
     let join_names = join_objects.iter().filter_map(|object| object["metadata"]["name"].as_str());
-    let installed: Vec<&str> = [NAME, KUBELET_CLIENT_BINDING].into_iter().chain(join_names).collect();
+    let installed: Vec<&str> =
+        [NAME, KUBELET_CLIENT_BINDING, KUBELET_CONFIGURATION].into_iter().chain(join_names).collect();
     let extra_rules = vec![
         named_rule(RBAC, &["clusterrolebindings"], &KUBEADM_APPROVAL_BINDINGS, &["get", "delete"]),
         // Reading the objects that it installs lets the link detect that they were changed.
@@ -164,6 +165,7 @@ fn objects_of(
         rule("", &["secrets"], &["create", "update", "delete"]),
         rule("coordination.k8s.io", &["leases"], &["get"]),
         rule("discovery.k8s.io", &["endpointslices"], &["list"]),
+        rule("", &["pods/log"], &["get"]),
         named_rule("", &["configmaps"], &["kubelet-config", "kube-proxy"], &["get"]),
     ];
     let public_rules = [
@@ -185,6 +187,7 @@ fn cluster_rules() -> Vec<Value> {
     vec![
         rule("", &["nodes"], &["get", "list", "watch", "patch", "delete"]),
         rule("", &["pods"], &["list", "delete"]),
+        rule("", &["events"], &["list"]),
         named_rule("", &["namespaces"], &[NAMESPACE], &["list"]),
         rule("apps", &["daemonsets", "deployments", "statefulsets"], &["get"]),
         rule("batch", &["jobs"], &["get"]),

@@ -81,6 +81,19 @@ pub fn kubelet_client_binding() -> Value {
     Scope::Cluster.binding(KUBELET_CLIENT_BINDING, "system:kubelet-api-admin", user)
 }
 
+/// The name of the objects that [`kubelet_configuration_access`] returns.
+pub(crate) const KUBELET_CONFIGURATION: &str = "muster:kubelet-configuration";
+
+/// Returns the role and the binding that let an agent read its kubelet's `/configz`, as the Node.
+///
+/// Kubelets check `nodes/configz` since 1.33 (KEP-2862). Unlike `nodes/proxy`, it allows nothing else.
+#[must_use]
+pub fn kubelet_configuration_access() -> [Value; 2] {
+    let name = KUBELET_CONFIGURATION;
+    let role = Scope::Cluster.role(name, &[rule("", &["nodes/configz"], &["get"])]);
+    [role, Scope::Cluster.binding(name, name, group_subject("system:nodes"))]
+}
+
 /// Returns kubeadm's binding that automatically approves renewals of kubelet client certificates.
 #[must_use]
 pub fn renewals_binding() -> Value {

@@ -143,7 +143,7 @@ pub(crate) async fn rotate(server: &Server, request: Request<RotateClusterCaRequ
     })?;
     let blockers = server.store.read(|state| plan::blockers(state, &cluster, &intent));
     if !blockers.is_empty() {
-        return Err(OperationError::FailedPrecondition(blockers.join("; ")).into());
+        return Err(OperationError::FailedPrecondition(crate::maintenance::rollout_plan::refusal(&blockers)).into());
     }
     let action = match intent.action.clone() {
         Some(action) => action,

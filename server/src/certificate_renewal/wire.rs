@@ -5,6 +5,7 @@ use muster_model::claim;
 use muster_proto::admin::v1::{
     CertificateExpiry, ControlPlaneCertificates as Wire, control_plane_certificates::Renewal,
 };
+use muster_proto::{Fix, fix};
 use muster_state::{
     Blocker, State,
     record::{Cluster, JobKind, Node},
@@ -15,7 +16,7 @@ use crate::api::wire::time::timestamp;
 /// Renders the certificate status of each joined control-plane node, sorted by name.
 pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
     let one = |node: &Node| {
-        let (renewal, message, next) = renewal(state, &cluster.spec.name, node, now_ms);
+        let (renewal, message, fix) = renewal(state, &cluster.spec.name, node, now_ms);
         Wire {
             node: node.id.to_string(),
             node_name: node.label(),
@@ -23,7 +24,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
             due: node.certificates_due_ms(CertificateKind::Renewable).and_then(timestamp),
             renewal: renewal.into(),
             message,
-            next,
+            fix,
             first_external: node.first_to_expire(CertificateKind::External).map(expiry),
             external_due: node.certificates_due_ms(CertificateKind::External).and_then(timestamp),
             cas: node.certificates(CertificateKind::CertificateAuthority).map(expiry).collect(),
@@ -38,9 +39,9 @@ fn expiry(certificate: &CertificateValidity) -> CertificateExpiry {
     CertificateExpiry { name: claim::word(&certificate.name), not_after: timestamp(certificate.ends_ms) }
 }
 
-/// Returns a node's renewal status, an explanation and the suggested next command.
-fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, String, String) {
-    let only = |renewal| (renewal, String::new(), String::new());
+/// Returns a node's renewal status, an explanation and the fix.
+fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, String, Fix) {
+    let only = |renewal| (renewal, String::new(), Fix::new());
     if node.open_jobs().any(|job| job.kind == JobKind::RenewCertificates) && node.attached.is_some() {
         return only(Renewal::Running);
     }
@@ -49,36 +50,37 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
         return only(if is_known { Renewal::NotDue } else { Renewal::Unknown });
     }
     let (name, blocker) = (node.label(), state.renewal_blocker(node, now_ms));
-    let force = format!("`muster cluster renew {cluster} --force`");
     let next = match &blocker {
         Some(Blocker::Paused(_)) => {
             // A requested renewal would still wait for a control plane that is down.
             let mut all = node.placement().into_iter().flat_map(|place| state.joined_control_planes(&place.cluster));
-            let renew = format!("; to renew during the pause: `muster cluster renew {cluster}`");
-            let renew = if all.any(|it| it.disconnection().is_some()) { "" } else { &renew };
-            return (
-                Renewal::Held,
-                "the cluster is paused".to_owned(),
-                format!("`muster cluster resume {cluster}`{renew}"),
-            );
+            let mut fix = fix!["" => "muster cluster resume {cluster}"];
+            if !all.any(|it| it.disconnection().is_some()) {
+                fix.extend(fix!["to renew during the pause" => "muster cluster renew {cluster}"]);
+            }
+            return (Renewal::Held, "the cluster is paused".into(), fix);
         }
-        Some(Blocker::Down(other, _)) => format!(
-            "bring {other} back, or remove it if it is permanently gone (docs/clusters/replace-control-plane.md); to \
-             renew without it: {force}"
-        ),
+        Some(Blocker::Down(other, _)) => fix![
+            "bring {other} back, or remove it if it is permanently gone \
+                 (docs/clusters/replace-control-plane.md); to renew without it" => "muster cluster renew {cluster} --force";
+        ],
         Some(Blocker::Joining(other)) => {
-            format!("`muster describe node {other}`; to renew without waiting for it: {force}")
+            fix![
+                "" => "muster describe node {other}";
+                "to renew without waiting for it" => "muster cluster renew {cluster} --force";
+            ]
         }
         Some(Blocker::Unable(..)) => {
-            format!(
-                "`muster describe node {name}`; fix the problem and restart its agent; to renew the others first: \
-                 {force}"
-            )
+            fix![
+                "" => "muster describe node {name}";
+                "fix the problem and restart its agent; to renew the others first" => "muster cluster renew {cluster} --force";
+            ]
         }
         Some(Blocker::Busy(..) | Blocker::Waiting(_)) | None => {
             return match muster_planner::renewal::failure(state, node) {
                 Some((problem, _)) => {
-                    let next = format!("`muster logs node/{name}`; to retry now: `muster cluster renew {cluster}`");
+                    let next =
+                        fix!["" => "muster logs node/{name}"; "to retry now" => "muster cluster renew {cluster}"];
                     (Renewal::Failed, problem.to_string(), next)
                 }
                 None => only(Renewal::Waiting),

@@ -72,11 +72,10 @@ pub fn for_verdict(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     let mut wire = Wire { spec: Some(spec), ..render_status(state, cluster, now_ms) };
     // The verdict would attribute the failure to a running rollout.
     if cluster.maintenance.running().is_none()
-        && wire.maintenance.as_ref().is_none_or(|it| it.stopped.is_empty())
+        && wire.maintenance.as_ref().is_none_or(|it| it.stopped.is_none())
         && let Some(work) = crate::operations::wire::stopped_alone(state, cluster, now_ms)
     {
-        let maintenance = wire.maintenance.get_or_insert_default();
-        (maintenance.stopped, maintenance.next) = (work.reason, work.next);
+        wire.maintenance.get_or_insert_default().stopped = Some(work);
     }
     wire
 }

@@ -75,10 +75,10 @@ impl Upgrade<'_> {
                 machines.set_faults(CONTROL_PLANES, "")?;
                 is_blocked = false;
             }
-            if let Some(node) = failing.take_if(|_| !now.stopped.is_empty()) {
+            if let Some(node) = failing.take_if(|_| now.stopped.is_some()) {
                 self.progress.print_line(&format!(
                     "The upgrade stopped on an injected fault: {}. The demo retries.",
-                    now.stopped
+                    now.stopped.unwrap_or_default().summary()
                 ));
                 machines.set_faults(&node, "")?;
                 self.retry(&node).await?;
@@ -125,7 +125,11 @@ impl Upgrade<'_> {
         let mut responses =
             self.session.call(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;
         let plan = responses.message().await?.context("the server returned no upgrade plan")?;
-        ensure!(plan.blockers.is_empty(), "cannot start the upgrade: {}", plan.blockers.join("; "));
+        ensure!(
+            plan.blockers.is_empty(),
+            "cannot start the upgrade: {}",
+            plan.blockers.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+        );
         self.session.call(async |client| client.clusters().upgrade_cluster(request.clone()).await).await?;
         self.progress.print_line(&format!("Starting the upgrade from {} to {TARGET_VERSION}.", plan.from));
         self.progress.show_on_dashboard(&format!("The demo upgrades all machines to {TARGET_VERSION}."));

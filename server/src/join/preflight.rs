@@ -157,7 +157,12 @@ mod tests {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.36.2".into();
         let mut report = Preflight { kubelet_version: "v1.36.2".into(), ..Preflight::default() };
-        report.findings.push(Finding { check: "KubeadmMissing".into(), message: String::new(), fatal: false });
+        report.findings.push(Finding {
+            check: "KubeadmMissing".into(),
+            message: String::new(),
+            fatal: false,
+            ..Finding::default()
+        });
         assert!(problem(&spec, &report).starts_with("kubeadm version"));
         report.findings[0].fatal = true;
         assert_eq!(problem(&spec, &report), "");

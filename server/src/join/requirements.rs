@@ -117,7 +117,10 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
     }
     if is_unpatched {
         required.resolv_conf = kubelet_flag("resolv-conf").or_else(|| text(&kubelet["resolvConf"])).unwrap_or_default();
-        required.paths.push(required.resolv_conf.clone());
+        // The agent creates that one if the machine lacks it.
+        let is_provided = kubelet_flag("resolv-conf").is_none()
+            && required.resolv_conf == muster_model::requirements::SYSTEMD_RESOLV_CONF;
+        required.paths.extend((!is_provided).then(|| required.resolv_conf.clone()));
         required.paths.extend(
             ["image-credential-provider-config", "image-credential-provider-bin-dir"]
                 .into_iter()

@@ -171,7 +171,8 @@ fn from_connection_error(err: &(dyn Error + 'static)) -> LinkError {
         }
         next = one.source();
     }
-    LinkError::down(LinkCondition::Unreachable, err.to_string())
+    // Each layer of kube's client adds the same prefix.
+    LinkError::down(LinkCondition::Unreachable, err.to_string().trim_start_matches("ServiceError: "))
 }
 
 #[cfg(test)]

@@ -1,12 +1,14 @@
 //! Probes a cluster's components and records condition transitions.
 //!
 //! `api_servers` probes every API server and the endpoint, `components` checks the other components
-//! through the Kubernetes API, and `etcd` evaluates the observations of the etcd task. A healthy
-//! cluster produces no Raft log entries.
+//! through the Kubernetes API, `kubelets` and `sandboxes` check that nodes serve their Pods, and `etcd` evaluates the
+//! observations of the etcd task. A healthy cluster produces no Raft log entries.
 
 mod api_servers;
 mod components;
 mod etcd;
+mod kubelets;
+mod sandboxes;
 
 use std::{
     collections::BTreeMap,
@@ -14,7 +16,7 @@ use std::{
 };
 
 use muster_model::condition::{
-    ClusterCondition,
+    ClusterCondition::{self, KubeletsReachable, PodSandboxesReady},
     ConditionStatus::{False, True, Unknown},
 };
 use muster_model::release::VersionNumbers;
@@ -23,10 +25,16 @@ use muster_state::{
     command::RecordHealth,
     record::{ClusterHealth, Condition},
 };
+use parking_lot::Mutex;
 use tokio::time::sleep;
 
 pub(crate) use self::components::read_leases;
-use self::{api_servers::ApiServers, components::Components};
+use self::{
+    api_servers::{ApiServers, ReadyServer},
+    components::Components,
+    kubelets::Kubelets,
+    sandboxes::Sandboxes,
+};
 use super::{etcd::Observed, nodes::Nodes, task::Shared};
 use crate::{maintenance::cluster_version, store::Watch};
 
@@ -67,15 +75,56 @@ pub(super) async fn monitor(shared: &Shared) {
         }
     })
     .await;
+    let ready_servers = Mutex::new(Vec::new());
+    let control_plane = async {
+        loop {
+            let pods = components.static_pods.clone();
+            let (mut health, others) =
+                tokio::join!(Box::pin(servers.probe(shared, &pods)), Box::pin(components.probe(shared)));
+            *ready_servers.lock() = std::mem::take(&mut servers.ready);
+            health.conditions.extend(others);
+            let is_healthy = record(shared, health.conditions, Some(health.api_server_versions)).await;
+            record_cluster_version(shared).await;
+            wait_for_next_probe(interval(is_healthy), &mut watch).await;
+        }
+    };
+    tokio::join!(Box::pin(control_plane), Box::pin(monitor_nodes(shared, &ready_servers)));
+}
+
+/// Probes the kubelets and the Pods' sandboxes. A silent kubelet must not delay the probes of the control plane.
+async fn monitor_nodes(shared: &Shared, ready_servers: &Mutex<Vec<ReadyServer>>) {
+    let (mut kubelets, mut sandboxes) = (Kubelets::default(), Sandboxes::default());
     loop {
-        let pods = components.static_pods.clone();
-        let (mut health, others) =
-            tokio::join!(Box::pin(servers.probe(shared, &pods)), Box::pin(components.probe(shared)));
-        health.conditions.extend(others);
-        let is_healthy = record(shared, health.conditions, Some(health.api_server_versions)).await;
-        record_cluster_version(shared).await;
-        wait_for_next_probe(interval(is_healthy), &mut watch).await;
+        let (client, servers) = (shared.client.lock().clone(), ready_servers.lock().clone());
+        let (reachable, starting) = match &client {
+            Some(client) => tokio::join!(
+                Box::pin(kubelets.probe(shared, client, &servers)),
+                Box::pin(sandboxes.probe(shared, client))
+            ),
+            None => (api_unavailable(), api_unavailable()),
+        };
+        let is_known = reachable.status != Unknown;
+        let is_healthy =
+            record(shared, [(KubeletsReachable, reachable), (PodSandboxesReady, starting)].into(), None).await;
+        // Without a client or an API server to ask, a round sends no request.
+        let is_waiting = !is_known && (client.is_none() || servers.is_empty());
+        // A round asks each API server, so more of them get fewer rounds.
+        let rounds = if is_healthy { u32::try_from(servers.len()).unwrap_or(1).max(1) } else { 1 };
+        sleep(if is_waiting { MIN_INTERVAL } else { interval(is_healthy) * rounds }).await;
     }
+}
+
+fn api_unavailable() -> Condition {
+    Condition::new(Unknown, "APIUnavailable", "the cluster's API is not available")
+}
+
+/// Checks whether a node is expected to serve Pods now. Other conditions and problems cover the rest.
+fn is_in_service(state: &State, cluster: &ClusterId, name: &str) -> bool {
+    let node = NodeName::parse(name).ok().and_then(|name| state.node_named(cluster, &name));
+    node.is_none_or(|node| {
+        let is_adopting = !node.has_joined() && node.current_step().is_none();
+        (node.has_joined() || is_adopting) && !node.is_restarted_by_muster() && node.maintenance.removal.is_none()
+    })
 }
 
 /// Records the conditions derived from an etcd observation. Returns whether all of them are
@@ -144,7 +193,7 @@ impl Recorder {
 /// Records changes to the cluster's conditions and API server versions. Returns whether all
 /// `observed` conditions are healthy. If `versions` is `None`, the recorded versions are kept.
 async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap<String, String>>) -> bool {
-    // Held until the commit, so that the two probing tasks do not overwrite each other's versions.
+    // Held until the commit, so that the probing tasks do not overwrite each other's versions.
     let mut recorder = shared.recorder.lock().await;
     let is_healthy = observed.values().all(|condition| condition.status.is_healthy());
     let known =

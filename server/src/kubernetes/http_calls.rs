@@ -91,6 +91,11 @@ async fn exchange(
     tokio::time::timeout(within, exchange).await.map_err(|_| what())?
 }
 
+/// Sends a `GET` with the short timeout of a health check. The caller must check the status code.
+pub(super) async fn probe(client: &Client, path: &str) -> Result<JsonResponse, LinkError> {
+    Ok(exchange(client, (Method::GET, path), &[("accept", "*/*")], Vec::new(), READYZ_TIMEOUT).await?.into())
+}
+
 /// The result of an API server's `/readyz` check.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Readiness {

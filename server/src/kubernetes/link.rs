@@ -38,7 +38,7 @@ use crate::{addons, ca_rotation, context::budgets::RateLimiter, maintenance};
 const HEARTBEAT: Duration = Duration::from_secs(10);
 /// The interval between checks that Muster's own RBAC and admission policy in the cluster are
 /// unchanged.
-const DRIFT_INTERVAL: Duration = Duration::from_secs(30);
+const DRIFT_INTERVAL: Duration = Duration::from_secs(45);
 /// The minimum duration of an API outage that causes the Nodes to be listed again, because etcd may
 /// have been restored in the meantime.
 const RELIST_AFTER: Duration = Duration::from_secs(10);

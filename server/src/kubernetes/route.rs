@@ -74,6 +74,8 @@ pub(crate) struct Destination {
     /// The name of the node that hosts the destination, or empty if unknown.
     pub(crate) node_name: String,
     pub(crate) direct: Vec<Target>,
+    /// The name for which a directly connected peer's certificate must be valid, if not its host.
+    pub(super) certificate_name: Option<&'static str>,
     pub(super) tunnel: Option<TunnelRoute>,
 }
 
@@ -106,7 +108,7 @@ impl Destination {
             }
         }
         let route = || TunnelRoute { node: node.id.clone(), target, server_name: server_name.to_owned() };
-        Self { node_name: node.label(), direct, tunnel: node.offers_tunnel().then(route) }
+        Self { node_name: node.label(), direct, certificate_name: None, tunnel: node.offers_tunnel().then(route) }
     }
 }
 
@@ -190,7 +192,8 @@ pub(super) struct Dialer {
 impl Dialer {
     /// Connects by the first route that works.
     pub(super) async fn dial(&self, destination: &Destination) -> Result<Stream, ConnectError> {
-        let mut attempts: FuturesUnordered<_> = destination.direct.iter().map(|it| self.directly(it).boxed()).collect();
+        let directly = |target| self.directly(target, destination.certificate_name).boxed();
+        let mut attempts: FuturesUnordered<_> = destination.direct.iter().map(directly).collect();
         let mut tunnel = destination.tunnel.as_ref().zip(self.server.as_ref());
         let (mut head_start, mut errors) = (std::pin::pin!(sleep(HEAD_START)), Vec::new());
         loop {
@@ -209,10 +212,10 @@ impl Dialer {
         }
     }
 
-    async fn directly(&self, target: &Target) -> Result<Stream, ConnectError> {
+    async fn directly(&self, target: &Target, certificate_name: Option<&str>) -> Result<Stream, ConnectError> {
         let (location, address) = (format!("{} port {}", target.host, target.port), target.authority());
-        let name =
-            ServerName::try_from(target.host.clone()).map_err(|error| ConnectError::from_tls(&location, &error))?;
+        let name = ServerName::try_from(certificate_name.unwrap_or(&target.host).to_owned())
+            .map_err(|error| ConnectError::from_tls(&location, &error))?;
         let tls = muster_dial::tls(&address, name, &self.tls, DIRECT_TIMEOUT).await;
         Ok(Stream::new(
             tls.map_err(|error| ConnectError::from_tls(&location, &error))?,

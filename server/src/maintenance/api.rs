@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use muster_model::release::Release;
 use muster_proto::admin::v1::{
     Cluster, MaintainNodesRequest, MaintenanceRequest, OperationList, RolloutOptions as WireOptions, RolloutPlan,
-    UpgradeAgentsRequest, UpgradeClusterRequest, UpgradeRelease, rollout_plan::Step,
+    UpgradeAgentsRequest, UpgradeClusterRequest, UpgradeRelease, problem::Severity, rollout_plan::Step,
 };
 use muster_state::{
     ClusterId, NodeId, State,
@@ -49,7 +49,7 @@ pub(crate) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequ
     if plan.unchanged && !runs {
         return Ok(operations::api::response(server, &request));
     } else if !plan.blockers.is_empty() {
-        return Err(OperationError::FailedPrecondition(plan.blockers.join("; ")).into());
+        return Err(OperationError::FailedPrecondition(rollout_plan::refusal(&plan.blockers)).into());
     }
     let command = StartRollout { from: plan.from, ..upgrade_command };
     server.store.propose_for(request.clone(), command).await?;
@@ -141,8 +141,8 @@ pub(crate) fn render(plan: rollout_plan::RolloutPlan, upgrade_command: &StartRol
         workers: plan.machines.1,
         seconds: plan.steps.iter().map(|step| step.2).sum(),
         steps: plan.steps.into_iter().map(|(version, text, seconds)| Step { version, text, seconds }).collect(),
-        warnings: plan.warnings,
-        blockers: plan.blockers,
+        warnings: muster_health::of_plan(&plan.cluster, Severity::Notice, plan.warnings),
+        blockers: muster_health::of_plan(&plan.cluster, Severity::Broken, plan.blockers),
         keep: plan.keep,
         disruptive: plan.disruptive,
         unchanged: plan.unchanged,

@@ -11,6 +11,7 @@ use muster_model::{
         problem::{Problem, ProblemKind},
     },
 };
+use muster_proto::admin::v1::{Problem as PlanProblem, problem::Kind};
 use muster_state::{
     ClusterId, JobId, State,
     command::CheckUpdate,
@@ -31,9 +32,9 @@ const MESSAGES_MAX: usize = 20;
 #[derive(Debug, Default)]
 pub(crate) struct DownloadCheck {
     /// The problems that would stop the upgrade, each with the machines that have it.
-    pub(crate) blockers: Vec<String>,
+    pub(crate) blockers: Vec<PlanProblem>,
     /// The problems that may stop the upgrade, and the machines that did not answer.
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<PlanProblem>,
 }
 
 /// Runs `check-update` on the machines that need `releases`, and waits for the results. `spec` is
@@ -53,7 +54,7 @@ pub(crate) async fn run(
     let started: BTreeSet<JobId> = match server.store.propose(command).await {
         Ok(numbers) => await_jobs(server, cluster, numbers).await,
         Err(error) => {
-            let warnings = vec![format!("downloads were not checked: {error}")];
+            let warnings = vec![PlanProblem::of(Kind::NotInspected, format!("downloads were not checked: {error}"))];
             return DownloadCheck { blockers: Vec::new(), warnings };
         }
     };
@@ -121,17 +122,19 @@ impl Results {
                 ProblemKind::Warning => (&mut check.warnings, "may"),
             };
             let names = format_names(nodes.into_iter()).unwrap_or_default();
-            list.push(claim::quote(&format!("the upgrade {verb} fail on {names}"), &text));
+            let problem = PlanProblem::of(Kind::SoftwareMissing, format!("the upgrade {verb} fail on {names}"));
+            list.push(problem.because(claim::reported(&text)));
         }
         for list in [&mut check.blockers, &mut check.warnings] {
             let more = list.split_off(list.len().min(MESSAGES_MAX)).len();
-            list.extend((more > 0).then(|| format!("the machines reported {more} more problems")));
+            list.extend((more > 0).then(|| {
+                PlanProblem::of(Kind::SoftwareMissing, format!("the machines reported {more} more problems"))
+            }));
         }
-        check.warnings.extend(
-            format_names(self.unanswered.into_iter()).map(|names| {
-                format!("downloads were not checked on {names}: disconnected, busy or too slow to answer")
-            }),
-        );
+        check.warnings.extend(format_names(self.unanswered.into_iter()).map(|names| {
+            let problem = PlanProblem::of(Kind::NotInspected, format!("downloads were not checked on {names}"));
+            problem.because("disconnected, busy or too slow to answer")
+        }));
         check
     }
 }
@@ -146,12 +149,13 @@ mod tests {
         results.add_report("w1", "error: no kubeadm\ncgroup-v1: refused\nwarning: slow", false);
         results.add_report("w2", "error: no kubeadm\ncgroup-v1: refused", true);
         let DownloadCheck { blockers, warnings } = results.summarize();
+        let [blockers, warnings] = [blockers, warnings].map(|all| Vec::from_iter(all.iter().map(ToString::to_string)));
         let expected = [
-            "the upgrade would fail on w1, w2. Agent reported: no kubeadm",
-            "the upgrade would fail on w1. Agent reported: refused",
+            "the upgrade would fail on w1, w2: Agent reported: no kubeadm",
+            "the upgrade would fail on w1: Agent reported: refused",
         ];
         assert_eq!(blockers, expected);
-        assert_eq!(warnings[0], "the upgrade may fail on w1. Agent reported: slow");
+        assert_eq!(warnings[0], "the upgrade may fail on w1: Agent reported: slow");
         assert!(warnings[1].starts_with("downloads were not checked on w3"), "{warnings:?}");
     }
 }

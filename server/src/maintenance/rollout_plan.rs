@@ -12,6 +12,7 @@ use muster_model::{
     maintenance::upgrade::Inspection,
     release::{EtcdStep, EtcdVerdict, Release, VersionNumbers},
 };
+use muster_proto::admin::v1::{Problem, problem::Kind};
 use muster_state::{
     State,
     command::StartRollout,
@@ -19,7 +20,6 @@ use muster_state::{
     record::{Cluster, Node, Pool, Role},
 };
 
-pub(crate) use self::blockers::NOT_INSPECTED;
 use super::cluster_version::version_of;
 
 /// Maximum age of the preflight results used for a plan, in milliseconds. The limit leaves time for
@@ -42,14 +42,16 @@ const REBOOT_S: u32 = 300;
 pub struct RolloutPlan {
     /// The version of the oldest API server.
     pub from: String,
+    /// The cluster's name.
+    pub cluster: String,
     /// The numbers of joined control planes and workers.
     pub machines: (u32, u32),
     /// The steps, each with its target version, description and estimated duration in seconds.
     pub steps: Vec<(String, String, u32)>,
     /// Warnings to read before starting the rollout.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Problem>,
     /// Blockers that prevent the rollout from starting.
-    pub blockers: Vec<String>,
+    pub blockers: Vec<Problem>,
     /// YAML to add to the cluster file to preserve the manual changes (drift) that block the
     /// rollout.
     pub keep: String,
@@ -61,6 +63,23 @@ pub struct RolloutPlan {
     /// Whether the rollout may start although the cluster cannot be inspected. It then repairs control
     /// planes, and makes no change that has not been planned before.
     pub is_repair: bool,
+}
+
+impl RolloutPlan {
+    /// Removes the blocker of a cluster that has not been inspected.
+    pub(crate) fn waive_inspection(&mut self) {
+        self.blockers.retain(|blocker| blocker.kind() != Kind::NotInspected);
+    }
+}
+
+/// Formats the blockers of a plan for the error of the request that they refuse.
+pub fn refusal(blockers: &[Problem]) -> String {
+    blockers.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+}
+
+/// Returns one warning for each check that any of `nodes` fails.
+pub(crate) fn check_warnings<'a>(state: &State, nodes: impl Iterator<Item = &'a Node>) -> Vec<Problem> {
+    muster_health::check_warnings(nodes.flat_map(|node| state.findings(node).into_iter().map(|it| (node.label(), it))))
 }
 
 /// The inputs of a rollout plan.
@@ -92,7 +111,13 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
     let has_version = || !inputs.nodes.is_empty() && inputs.nodes.iter().all(|node| inputs.runs_exactly_last(node));
     let is_done = inputs.generations.is_empty() && (request.releases.is_empty() || has_version());
     if is_done || request.is_running(cluster) {
-        return RolloutPlan { from, machines, unchanged: true, ..RolloutPlan::default() };
+        return RolloutPlan {
+            from,
+            cluster: cluster.spec.name.clone(),
+            machines,
+            unchanged: true,
+            ..RolloutPlan::default()
+        };
     }
     let repaired = format_names(inputs.control_planes().filter(|node| inputs.repairs(node)).map(Node::label));
     let repair = |names| format!("return the components that are down to the files that Muster last applied: {names}");
@@ -100,19 +125,23 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
         Vec::from_iter(repaired.as_ref().map(|names| ("config".to_owned(), repair(names), CONTROL_PLANE_S)));
     steps.extend(configuration::steps(&inputs));
     steps.extend(request.releases.iter().flat_map(|release| inputs.steps(release)));
-    let mut plan = RolloutPlan { from, machines, steps, ..RolloutPlan::default() };
+    let mut plan = RolloutPlan { from, cluster: cluster.spec.name.clone(), machines, steps, ..RolloutPlan::default() };
     plan.is_repair = repaired.is_some() && inputs.adds_no_change();
     plan.disruptive = !request.releases.is_empty()
         || repaired.is_some()
         || configuration::restarts_proxy(&inputs)
         || inputs.nodes.iter().any(|node| inputs.updates(node).any());
-    plan.blockers.extend(request.check(state, cluster).err().map(|refusal| refusal.to_string()));
+    plan.blockers
+        .extend(request.check(state, cluster).err().map(|refusal| Problem::of(Kind::Conflict, refusal.to_string())));
     if plan.disruptive {
         plan.warnings = warnings::all(&inputs);
         plan.blockers.extend(blockers::all(&inputs, &plan.from));
-        plan.blockers.retain(|blocker| !plan.is_repair || blocker != NOT_INSPECTED);
+        if plan.is_repair {
+            plan.waive_inspection();
+        }
         configuration::check_drift(&inputs, &mut plan);
         configuration::check_kubelet_overrides(&inputs, &mut plan);
+        configuration::check_sysctl_overrides(&inputs, &mut plan);
         configuration::check_nodes_ahead(&inputs, &mut plan);
     }
     plan

@@ -9,9 +9,11 @@ use muster_model::maintenance::{drain::DrainOptions, label_selector::LabelSelect
 use muster_model::release::{EtcdStep, EtcdVerdict, VersionNumbers};
 use muster_planner::maintenance::{MaintenancePlan, NodeView, RolloutView, UpdateResult, Wait, Work};
 use muster_proto::admin::v1::{
-    ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, FailedPatch, NodeMaintenance,
-    Rollout as WireUpgrade, SafetyPause, node_maintenance::Step as WireStep, rollout::Stage as WireStage,
+    ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, FailedPatch, NodeMaintenance, Problem,
+    Rollout as WireUpgrade, SafetyPause, node_maintenance::Step as WireStep, problem::Kind as ProblemKind,
+    rollout::Stage as WireStage,
 };
+use muster_proto::{Fix, fix};
 use muster_state::{
     PauseReason, State,
     disruption::{Override, PoolUsage, Rule},
@@ -78,10 +80,15 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         rendered.waits = problem.into_iter().chain(descriptions).collect();
         rendered.moved = maintenance_plan.expects_progress().then_some(record.moved_ms).and_then(timestamp);
         if let Some(wait) = maintenance_plan.blocking_wait(cluster) {
-            (rendered.stopped, rendered.next) = (formatter.describe(wait), formatter.suggested_command(wait));
+            rendered.stopped = Some(stopped(formatter.describe(wait), formatter.suggested_fix(wait)));
         }
     }
     (rendered != ClusterMaintenance::default()).then_some(rendered)
+}
+
+/// Creates the problem of work that continues only after a user's command.
+pub(crate) fn stopped(reason: String, fix: Fix) -> Problem {
+    Problem::of(ProblemKind::MaintenanceStopped, "").because(reason).with_fix(fix)
 }
 
 fn failed_patches(state: &State, cluster: &Cluster) -> Vec<FailedPatch> {
@@ -126,51 +133,53 @@ pub fn configuration(state: &State, cluster: &Cluster) -> ClusterConfiguration {
 }
 
 fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
-    let resume = format!("`muster cluster resume {}`", cluster.spec.name);
-    let render = |reason: &PauseReason| {
-        let next = match reason {
-            PauseReason::MayExist => format!(
-                "if it is running, approve one of its control planes, then: `muster node adopt NAME`; only if it was never created: {resume}"
-            ),
-            PauseReason::RolledBack => {
-                format!(
-                    "follow \"Server data was rolled back\" in docs/troubleshooting/disaster-recovery.md, apply the \
-                     current cluster file, then: {resume}"
-                )
-            }
-            PauseReason::Restoring => format!("to follow the restore: `muster cluster restore {}`", cluster.spec.name),
-            PauseReason::Restored if state.nodes_ahead(cluster).next().is_some() => {
-                "the backup is older than the cluster; apply the current cluster file: `muster cluster apply -f FILE`"
-                    .to_owned()
-            }
-            PauseReason::Restored => {
-                format!(
-                    "apply the current cluster file: `muster cluster apply -f FILE`; if the backup is current: {resume}"
-                )
-            }
-            PauseReason::DataChanged => format!(
-                "to return to the last good snapshot: `muster cluster restore {0}`; to keep the data, as after a manual \
-                 restore: `muster cluster accept-data {0}`; if etcd's disk was only not mounted, first: `muster node reboot NAME`",
-                cluster.spec.name
-            ),
-            PauseReason::ClockMismatch => {
-                format!(
-                    "correct the clock that is wrong, and the pause ends automatically; or, to accept the \
-                    servers' clock, run: {resume}"
-                )
-            }
-            PauseReason::ClockMovedBackwards => format!(
-                "check the servers' clock; if it is correct now: {resume}; otherwise correct it. If you do neither, \
-                 the pause ends in {} h",
-                // The state's time runs at half speed until the clock has caught up.
-                state.clock_lead_ms.saturating_mul(2).div_ceil(3_600_000)
-            ),
-        };
-        SafetyPause { reason: reason.to_string(), message: format!("{}; {}", reason.cause(), reason.effect()), next }
+    let render = |reason: &PauseReason| SafetyPause {
+        reason: reason.to_string(),
+        message: format!("{}; {}", reason.cause(), reason.effect()),
+        fix: end_of_pause(state, cluster, *reason),
     };
     // Show only this reason. The others suggest a resume, which would also allow `kubeadm init`.
     let rendered = if cluster.is_paused_for(PauseReason::MayExist) { 1 } else { usize::MAX };
     cluster.maintenance.safety_pauses.iter().take(rendered).map(render).collect()
+}
+
+fn end_of_pause(state: &State, cluster: &Cluster, reason: PauseReason) -> Fix {
+    let name = &cluster.spec.name;
+    match reason {
+        PauseReason::MayExist => fix![
+            "if it is running, approve one of its control planes, then" => "muster node adopt NAME";
+            "only if it was never created" => "muster cluster resume {name}";
+        ],
+        PauseReason::RolledBack => fix![
+            "follow \"Server data was rolled back\" in docs/troubleshooting/disaster-recovery.md, apply the current \
+             cluster file, then" => "muster cluster resume {name}"
+        ],
+        PauseReason::Restoring => fix!["to follow the restore" => "muster cluster restore {name}"],
+        PauseReason::Restored if state.nodes_ahead(cluster).next().is_some() => fix![
+            "the backup is older than the cluster; apply the current cluster file" => "muster cluster apply -f FILE"
+        ],
+        PauseReason::Restored => fix![
+            "apply the current cluster file" => "muster cluster apply -f FILE";
+            "if the backup is current" => "muster cluster resume {name}";
+        ],
+        PauseReason::DataChanged => fix![
+            "to return to the last good snapshot" => "muster cluster restore {name}";
+            "to keep the data, as after a manual restore" => "muster cluster accept-data {name}";
+            "if etcd's disk was only not mounted, first" => "muster node reboot NAME";
+        ],
+        PauseReason::ClockMismatch => fix![
+            "correct the clock that is wrong, and the pause ends automatically; or, to accept the servers' clock, run"
+                => "muster cluster resume {name}"
+        ],
+        PauseReason::ClockMovedBackwards => {
+            // The state's time runs at half speed until the clock has caught up.
+            let hours = state.clock_lead_ms.saturating_mul(2).div_ceil(3_600_000);
+            fix![
+                "check the servers' clock; if it is correct now" => "muster cluster resume {name}";
+                "otherwise correct it. If you do neither, the pause ends in {hours} h";
+            ]
+        }
+    }
 }
 
 /// Returns a warning if the last upgrade skipped nodes that still run an older version.
@@ -324,7 +333,7 @@ impl WaitFormatter<'_> {
     }
 
     /// Returns the command that ends the deadlock and withdraws the least work. `cancel` cancels the rollout.
-    fn way_out_of_deadlock(&self, cancel: &str) -> String {
+    fn way_out_of_deadlock(&self, operation: &str) -> Fix {
         let MaintenancePlan { nodes, deadlock, .. } = self.maintenance_plan;
         let machines =
             || deadlock.iter().filter_map(|work| if let Work::Machine(at) = work { Some(nodes[*at]) } else { None });
@@ -337,12 +346,15 @@ impl WaitFormatter<'_> {
         let has_begun = |node: &&Node| node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.is_at_work());
         // A released place would let a removal shrink etcd further, so withdrawing work comes first.
         if let Some(node) = machines().filter(can_withdraw).min_by_key(has_begun) {
-            format!("withdraw the work on {0}, and request it again later: `muster node uncordon {0}`", node.label())
+            let node = node.label();
+            fix!["withdraw the work on {node}, and request it again later" => "muster node uncordon {node}"]
         } else if let Some(node) = machines().filter(|node| !node.has_joined()).find(has_place) {
             let (node, cluster) = (node.label(), &self.cluster.spec.name);
-            format!("to continue before {node} has returned: `muster node release {node} --cluster {cluster}`")
+            fix![
+                "to continue before {node} has returned" => "muster node release {node} --cluster {cluster}";
+            ]
         } else {
-            format!("cancel the rollout, and start it again later: {cancel}")
+            fix!["cancel the rollout, and start it again later" => "muster operation cancel {operation}"]
         }
     }
 
@@ -451,54 +463,54 @@ impl WaitFormatter<'_> {
         )
     }
 
-    /// Returns the command that a user should run to unblock maintenance. `wait` is the reason why
+    /// Returns what a user should do to unblock maintenance. `wait` is the reason why
     /// it is blocked.
-    fn suggested_command(&self, wait: Wait) -> String {
+    fn suggested_fix(&self, wait: Wait) -> Fix {
+        let (cluster, plan) = (&self.cluster.spec.name, self.maintenance_plan);
         let kind = self.cluster.maintenance.running().map(Rollout::kind);
         let operation = self.state.open_operations(&self.cluster.id).find(|operation| Some(operation.kind) == kind);
-        let cancel = format!("`muster operation cancel {}`", operation.map_or_else(|| "ID".to_owned(), Operation::id));
+        let id = operation.map_or_else(|| "ID".to_owned(), Operation::id);
+        let node = if let Wait::Failed(at) = wait { plan.nodes[at].label() } else { String::new() };
         let has_local_changes = |at: usize| {
-            let job = self.maintenance_plan.nodes[at].jobs.iter().rfind(|job| job.is_maintenance());
-            job.is_some_and(|job| job.kind.prepares_update())
-                && !self.maintenance_plan.nodes[at].local_changes().is_empty()
+            let job = plan.nodes[at].jobs.iter().rfind(|job| job.is_maintenance());
+            job.is_some_and(|job| job.kind.prepares_update()) && !plan.nodes[at].local_changes().is_empty()
         };
-        let configures = self.maintenance_plan.view.rollout.as_ref().is_some_and(RolloutView::publishes);
+        let configures = plan.view.rollout.as_ref().is_some_and(RolloutView::publishes);
         // The rotation's command repeats only its own jobs.
         let is_of_rotation = self.cluster.pki.rotation.is_some()
-            && !matches!(wait, Wait::Failed(at) if !self.maintenance_plan.nodes[at].has_failed_rotation());
-        let is_draining = |at: usize| self.maintenance_plan.view.nodes[at].step() == Some(Step::Draining);
+            && !matches!(wait, Wait::Failed(at) if !plan.nodes[at].has_failed_rotation());
         match wait {
-            Wait::Deadlock => self.way_out_of_deadlock(&cancel),
-            Wait::Failed(at) if is_draining(at) => {
-                let node = self.maintenance_plan.nodes[at].label();
-                format!("fix the Pod or repeat the command with other drain options, then: `muster node retry {node}`")
+            Wait::Deadlock => self.way_out_of_deadlock(&id),
+            Wait::Failed(at) if plan.view.nodes[at].step() == Some(Step::Draining) => {
+                fix!["fix the Pod or repeat the command with other drain options, then" => "muster node retry {node}"]
             }
-            Wait::Failed(at) if self.maintenance_plan.view.nodes[at].leaving.is_some() => {
-                let node = self.maintenance_plan.nodes[at].label();
-                format!("`muster logs {node}`, and once it is fixed: `muster node remove {node}`")
+            Wait::Failed(at) if plan.view.nodes[at].leaving.is_some() => {
+                fix!["" => "muster logs {node}"; "once it is fixed" => "muster node remove {node}"]
             }
             Wait::Failed(_) | Wait::PublicationFailed | Wait::NodeAhead if is_of_rotation => {
-                format!("fix the problem, then: `muster cluster rotate-ca {}`", self.cluster.spec.name)
+                fix!["fix the problem, then" => "muster cluster rotate-ca {cluster}"]
             }
-            Wait::Failed(at) if has_local_changes(at) => format!(
-                "to print the lines that keep the local changes: `muster cluster describe {}`; --overwrite-drift discards them",
-                self.cluster.spec.name
-            ),
-            Wait::Failed(at) if configures && self.cluster.pki.rotation.is_none() => format!(
-                "correct the cluster file, then: `muster cluster apply -f FILE`; or fix the node, then: `muster node retry {}`",
-                self.maintenance_plan.nodes[at].label()
-            ),
-            Wait::Failed(at) => {
-                let node = self.maintenance_plan.nodes[at].label();
-                format!("`muster logs {node}`, and once it is fixed: `muster node retry {node}`")
-            }
-            Wait::PublicationFailed => "correct the cluster file, then: `muster cluster apply -f FILE`".to_owned(),
-            Wait::NodeAhead => format!("{cancel}, then apply the current cluster file: `muster cluster apply -f FILE`"),
+            Wait::Failed(at) if has_local_changes(at) => fix![
+                "to print the lines that keep the local changes" => "muster cluster describe {cluster}";
+                "--overwrite-drift discards them";
+            ],
+            Wait::Failed(_) if configures && self.cluster.pki.rotation.is_none() => fix![
+                "correct the cluster file, then" => "muster cluster apply -f FILE";
+                "or fix the node, then" => "muster node retry {node}";
+            ],
+            Wait::Failed(_) => fix!["" => "muster logs {node}"; "once it is fixed" => "muster node retry {node}"],
+            Wait::PublicationFailed => fix!["correct the cluster file, then" => "muster cluster apply -f FILE"],
+            Wait::NodeAhead => fix![
+                "" => "muster operation cancel {id}";
+                "then apply the current cluster file" => "muster cluster apply -f FILE";
+            ],
             Wait::LeftBehind(_) => {
-                "if the node works: `muster node uncordon NAME`; otherwise: `muster node skip NAME`".to_owned()
+                fix!["if the node works" => "muster node uncordon NAME"; "otherwise" => "muster node skip NAME"]
             }
-            Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
-            _ => format!("upgrade those members by hand, or: {cancel}"),
+            Wait::Snapshot => {
+                fix!["fix the problem, or" => "muster operation cancel {id}"; "start again with --no-snapshot"]
+            }
+            _ => fix!["upgrade those members by hand, or" => "muster operation cancel {id}"],
         }
     }
 }
@@ -576,8 +588,9 @@ pub fn of_node(state: &State, node: &Node) -> Option<NodeMaintenance> {
         _ if job.is_some() => WireStep::Working,
         None | Some(Step::Held) if own.request.is_some() => WireStep::Queued,
         None => own.last.as_ref().map(|_| WireStep::Idle)?,
-        Some(Step::Draining) => WireStep::Draining,
-        Some(Step::Drained | Step::Working) => WireStep::Working,
+        // Until its job starts, the node's maintenance does not explain a component that is down.
+        Some(Step::Draining | Step::Drained) => WireStep::Draining,
+        Some(Step::Working) => WireStep::Working,
         Some(Step::Returning) => WireStep::Returning,
         Some(Step::Uncordoning) => WireStep::Uncordoning,
         Some(Step::Verifying) => WireStep::Verifying,

@@ -57,8 +57,12 @@ pub fn render_with(state: &State, node: &Node, digests: &mut Digests) -> Wire {
 pub fn for_verdict(state: &State, node: &Node, digests: &mut Digests) -> Wire {
     let mut rendered = render_record(state, node, digests);
     if node.phase == Phase::Ready {
-        let findings = Some(state.findings(node)).filter(|all| !all.is_empty());
-        rendered.preflight = findings.map(|findings| Json(Preflight { findings, ..Preflight::default() }));
+        let mut report = Preflight { findings: state.findings(node), ..Preflight::default() };
+        if let Some(own) = node.preflight.as_ref().filter(|_| node.is_control_plane()) {
+            (report.stopped_pods, report.unready_pods) = (own.stopped_pods.clone(), own.unready_pods.clone());
+        }
+        let is_empty = report.findings.is_empty() && report.stopped_pods.is_empty() && report.unready_pods.is_empty();
+        rendered.preflight = (!is_empty).then_some(Json(report));
     } else {
         (rendered.facts, rendered.preflight) = (Some(Json(node.facts.clone())), preflight(state, node).map(Json));
     }

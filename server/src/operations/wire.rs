@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use muster_model::ca_rotation::AWAITING_CONFIRMATION;
 use muster_planner::maintenance::{Work, steps::Steps};
 use muster_proto::admin::v1::{
-    ClusterMaintenance, Operation as Wire,
+    ClusterMaintenance, Operation as Wire, Problem,
     control_plane_certificates::Renewal,
     node_maintenance::Step,
     operation::{Outcome as WireOutcome, Target},
+    problem::Severity,
 };
+use muster_proto::{Fix, fix};
 use muster_state::{
     ClusterId, State,
     conflict::OpenWork,
@@ -18,7 +20,12 @@ use muster_state::{
     record::{Cluster, Node, Operation, OperationStep, Outcome, StepProgress},
 };
 
-use crate::{api::wire::time::timestamp, certificate_renewal, maintenance, restore};
+use crate::{
+    api::wire::time::timestamp,
+    certificate_renewal,
+    maintenance::{self, wire::stopped},
+    restore,
+};
 
 /// The maximum number of nodes whose activities are listed.
 const LISTED_WAITS_MAX: usize = 8;
@@ -43,8 +50,13 @@ fn outcome(outcome: Option<&Outcome>) -> (i32, String) {
 
 fn await_confirmation(wire: &mut Wire, cluster: &Cluster) {
     AWAITING_CONFIRMATION.clone_into(&mut wire.stage);
-    "both versions of the keys are trusted until you confirm its next pass".clone_into(&mut wire.stopped);
-    wire.next = format!("`muster cluster rotate-ca {}`", cluster.spec.name);
+    let reason = "both versions of the keys are trusted until you confirm its next pass".to_owned();
+    wire.stopped = Some(stopped(reason, continue_rotation(cluster)).with_severity(Severity::Decide));
+}
+
+fn continue_rotation(cluster: &Cluster) -> Fix {
+    let name = &cluster.spec.name;
+    fix!["" => "muster cluster rotate-ca {name}"]
 }
 
 impl<'a> Renderer<'a> {
@@ -90,11 +102,12 @@ impl<'a> Renderer<'a> {
             _ => self.statuses(wire, cluster, operation),
         }
         wire.retries = self.state.operation_retries(operation);
-        if !wire.stopped.is_empty() {
+        if let Some(problem) = wire.stopped.take() {
             let done = wire.targets.iter().filter(|target| target.outcome() == WireOutcome::Succeeded).count();
             let count = (wire.targets.len() > 1).then(|| format!(" after {done} of {} nodes", wire.targets.len()));
             let kind = wire.r#type.replace('-', " ");
-            wire.stopped = format!("the {kind} has stopped{}: {}", count.unwrap_or_default(), wire.stopped);
+            let (subject, what) = (wire.id.clone(), format!("the {kind} has stopped{}", count.unwrap_or_default()));
+            wire.stopped = Some(muster_health::with_effect(Problem { subject, what, ..problem }));
         }
     }
 
@@ -104,8 +117,8 @@ impl<'a> Renderer<'a> {
     }
 
     fn rollout(&mut self, wire: &mut Wire, cluster: &Cluster) {
-        let ClusterMaintenance { rollout, waits, stopped, next, .. } = self.maintenance(cluster);
-        (wire.waits, wire.stopped, wire.next) = (waits, stopped, next);
+        let ClusterMaintenance { rollout, waits, stopped, .. } = self.maintenance(cluster);
+        (wire.waits, wire.stopped) = (waits, stopped);
         let rollout = rollout.unwrap_or_default();
         let Some(stage) = rollout.stages.last() else { return };
         let pass =
@@ -128,7 +141,7 @@ impl<'a> Renderer<'a> {
             && state.nodes_of(&cluster.id).any(|it| it.maintenance.failure.is_some());
         let is_stopped = node.step() == Step::Failed || is_held_back || self.is_deadlocked(cluster, operation);
         if is_stopped && operation.kind != Kind::Uncordon {
-            (wire.stopped, wire.next) = (all.stopped, all.next);
+            wire.stopped = all.stopped;
         }
         let is_removed = operation.kind == Kind::Removal;
         wire.stage = if is_removed { node.removal_stage } else { node.step().as_str_name().to_lowercase() };
@@ -137,7 +150,7 @@ impl<'a> Renderer<'a> {
 
     /// Checks whether one of the operation's nodes waits in a cycle.
     fn is_deadlocked(&mut self, cluster: &Cluster, operation: &Operation) -> bool {
-        if self.maintenance(cluster).stopped.is_empty() {
+        if self.maintenance(cluster).stopped.is_none() {
             return false;
         }
         muster_planner::maintenance::plan(self.state, cluster, self.now_ms).is_some_and(|planned| {
@@ -148,7 +161,7 @@ impl<'a> Renderer<'a> {
     }
 
     fn drained_steps(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
-        let ClusterMaintenance { waits, stopped, next, .. } = self.maintenance(cluster);
+        let ClusterMaintenance { waits, stopped, .. } = self.maintenance(cluster);
         let mut steps = operation.targets.keys().filter_map(|id| operation.step_of(id));
         let is_downloading = steps.all(|step| matches!(step, OperationStep::Job(_)));
         if operation.kind == Kind::Patch {
@@ -159,7 +172,7 @@ impl<'a> Renderer<'a> {
             node.maintenance.failure.is_some() || operation.targets.get(&node.id).is_some_and(|it| !it.is_urgent)
         };
         if !is_downloading && self.state.pending_nodes(operation).any(is_stopped) {
-            (wire.stopped, wire.next) = (stopped, next);
+            wire.stopped = stopped;
         }
         wire.waits = waits;
         self.statuses(wire, cluster, operation);
@@ -176,8 +189,8 @@ impl<'a> Renderer<'a> {
         let continues = planes.iter().any(|plane| matches!(plane.renewal(), Renewal::Waiting | Renewal::Running));
         let first = planes.iter().min_by_key(|plane| plane.renewal() != Renewal::Failed).filter(|_| !continues);
         if let Some(plane) = first {
-            wire.stopped = format!("{}: {}; it continues when possible", plane.node_name, plane.message);
-            wire.next.clone_from(&plane.next);
+            let reason = format!("{}: {}; it continues when possible", plane.node_name, plane.message);
+            wire.stopped = Some(stopped(reason, plane.fix.clone()));
         }
     }
 
@@ -185,8 +198,9 @@ impl<'a> Renderer<'a> {
         let Some(status) = restore::wire::status(self.state, cluster, self.now_ms) else { return };
         wire.stage = status.stage().as_str_name().to_lowercase();
         if status.blocked {
-            (wire.stopped, wire.transient) = (status.message.clone(), true);
-            wire.next = format!("fix the problem, then: `muster cluster restore {}`", cluster.spec.name);
+            let name = &cluster.spec.name;
+            let fix = fix!["fix the problem, then" => "muster cluster restore {name}"];
+            (wire.stopped, wire.transient) = (Some(stopped(status.message.clone(), fix)), true);
         }
         wire.waits.extend(Some(status.message).filter(|message| !message.is_empty()));
     }
@@ -215,41 +229,28 @@ impl<'a> Renderer<'a> {
         for (name, (text, has_failed)) in
             begun.into_iter().chain(queued.into_iter().take(LISTED_WAITS_MAX)).filter_map(status)
         {
-            if has_failed && wire.stopped.is_empty() {
-                wire.stopped = format!("{name}: {text}");
-                wire.next = format!(
-                    "`muster describe node {name}`, and once it is fixed: `muster operation retry {}`",
-                    wire.id
-                );
+            if has_failed && wire.stopped.is_none() {
+                let id = &wire.id;
+                let fix =
+                    fix!["" => "muster describe node {name}"; "once it is fixed" => "muster operation retry {id}"];
+                wire.stopped = Some(stopped(format!("{name}: {text}"), fix));
             }
             wire.waits.extend((wire.waits.len() < LISTED_WAITS_MAX).then(|| format!("{name}: {text}")));
         }
         let all = self.maintenance(cluster);
-        if wire.stopped.is_empty() && !all.stopped.is_empty() && steps.is_held_back(operation) {
-            (wire.stopped, wire.next) = (all.stopped, all.next);
+        if wire.stopped.is_none() && all.stopped.is_some() && steps.is_held_back(operation) {
+            wire.stopped = all.stopped;
         }
     }
 }
 
-/// Work that continues only after a user's command.
-pub(crate) struct StoppedWork {
-    /// What has stopped, and why.
-    pub reason: String,
-    /// The commands that continue or end it.
-    pub next: String,
-}
-
 /// Returns the cluster's first work that has stopped without stopping its other maintenance.
-pub(crate) fn stopped_alone(state: &State, cluster: &Cluster, now_ms: u64) -> Option<StoppedWork> {
+pub(crate) fn stopped_alone(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Problem> {
     let mut renderer = Renderer::new(state, now_ms);
     let open = state.open_operations(&cluster.id).filter(|it| it.kind.job().is_some() || it.kind == Kind::CaRotation);
-    let stopped = open.filter_map(|operation| renderer.render(operation)).find(|it| !it.stopped.is_empty());
-    if let Some(operation) = stopped {
-        return Some(StoppedWork { reason: operation.stopped, next: operation.next });
-    }
+    let of_operation = open.filter_map(|operation| renderer.render(operation)).find_map(|it| it.stopped);
     // The keys stay as they are when the rotation's operation is cancelled or aborted.
-    OpenWork::StoppedRotation.is_open(cluster, None).then(|| StoppedWork {
-        reason: "the CA rotation is unfinished, so upgrades and configuration changes are refused".to_owned(),
-        next: format!("`muster cluster rotate-ca {}`", cluster.spec.name),
-    })
+    let reason = "the CA rotation is unfinished, so upgrades and configuration changes are refused";
+    let is_unfinished = || OpenWork::StoppedRotation.is_open(cluster, None);
+    of_operation.or_else(|| is_unfinished().then(|| stopped(reason.to_owned(), continue_rotation(cluster))))
 }

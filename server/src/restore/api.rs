@@ -3,6 +3,10 @@
 
 use std::time::Duration;
 
+use muster_proto::admin::v1::{
+    Problem,
+    problem::{Kind, Severity},
+};
 use muster_proto::admin::v1::{RestoreClusterRequest, RestorePlan, restore_cluster_request::Machine};
 use muster_state::{
     ClusterId, Request as StateRequest, State,
@@ -63,7 +67,10 @@ async fn run(
             unreachable.iter().filter(|it| !state.is_fenced(cluster, it)).map(ToString::to_string).collect();
         let mut plan = super::wire::plan(&after, after.cluster(&id)?, &snapshot, unreachable);
         // The restore removes the records of lost control planes, whose claims count too.
-        plan.warnings.splice(..0, state.claim_warnings(cluster).iter().map(ToString::to_string));
+        let of_claims =
+            state.claim_warnings(cluster).into_iter().map(|why| Problem::of(Kind::Reverted, why.to_string()));
+        plan.warnings =
+            muster_health::of_plan(&cluster.spec.name, Severity::Notice, of_claims.chain(plan.warnings).collect());
         plan.replaces_keys = body.replace_keys || command.should_replace_keys(state, cluster);
         Ok(plan)
     });

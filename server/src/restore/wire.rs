@@ -1,6 +1,7 @@
 //! Renders restores and their plans for the admin API.
 
 use muster_proto::admin::v1::{ClusterRestore, RestorePlan, cluster_restore::Stage};
+use muster_proto::admin::v1::{Problem, problem::Kind};
 use muster_state::{
     State,
     record::{Cluster, Node, RestoreStage, Snapshot},
@@ -55,11 +56,15 @@ pub(super) fn plan(state: &State, cluster: &Cluster, snapshot: &Snapshot, unreac
         stopped: sorted(&mut state.old_control_planes(cluster)),
         unreachable,
         joining: sorted(&mut state.control_planes(&cluster.id).filter(|node| Some(&node.id) != target)),
-        warnings: [warnings(cluster, snapshot), state.plan_warnings(state.control_planes(&cluster.id))].concat(),
+        warnings: [
+            warnings(cluster, snapshot),
+            crate::maintenance::rollout_plan::check_warnings(state, state.control_planes(&cluster.id)),
+        ]
+        .concat(),
     }
 }
 
-fn warnings(cluster: &Cluster, snapshot: &Snapshot) -> Vec<String> {
+fn warnings(cluster: &Cluster, snapshot: &Snapshot) -> Vec<Problem> {
     let (version, generation) = (&snapshot.content.kubernetes_version, snapshot.generation);
     let of_version = (*version != cluster.spec.kubernetes.version).then(|| {
         format!(
@@ -84,5 +89,6 @@ fn warnings(cluster: &Cluster, snapshot: &Snapshot) -> Vec<String> {
     let of_addons = (!addons.is_empty()).then(|| {
         format!("these add-ons have changed since the snapshot, and are applied again: {}", addons.join(", "))
     });
-    [of_data.map(str::to_owned), of_version, of_generation, of_rollout, of_addons].into_iter().flatten().collect()
+    let all = [of_data.map(str::to_owned), of_version, of_generation, of_rollout, of_addons];
+    all.into_iter().flatten().map(|what| Problem::of(Kind::Reverted, what)).collect()
 }

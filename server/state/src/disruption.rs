@@ -18,7 +18,7 @@ use strum::{Display, VariantArray};
 pub use budget::{Availability, PoolUsage, Readiness};
 
 use crate::{
-    NodeId, PauseReason, Refusal, State,
+    ClusterId, NodeId, PauseReason, Refusal, State,
     message::{Message, ToMessage, msg},
     record::{Cluster, JobKind, Node, RemovalStage},
 };
@@ -133,6 +133,14 @@ impl Disruption {
     }
 }
 
+impl Node {
+    /// Checks whether Muster is restarting the machine or one of its components.
+    pub fn is_restarted_by_muster(&self) -> bool {
+        self.maintenance.cycle.iter().any(|cycle| cycle.is_at_work())
+            || self.open_jobs().any(|job| Disruption::of(job.kind).is_some())
+    }
+}
+
 impl Rule {
     /// Returns the disruptions to which the rule applies.
     pub const fn disruptions(self) -> &'static [Disruption] {
@@ -242,6 +250,14 @@ impl Permit {
 }
 
 impl State {
+    /// Checks whether Muster's own work explains an outage on the `named` control planes of a cluster, or of its API
+    /// if none is named. The event of such an outage is no warning.
+    pub(crate) fn is_outage_planned(&self, cluster: &ClusterId, named: &[String]) -> bool {
+        let restarted = self.control_planes(cluster).filter(|node| node.is_restarted_by_muster());
+        let restarted = Vec::from_iter(restarted.map(Node::label));
+        !restarted.is_empty() && named.iter().all(|name| restarted.contains(name))
+    }
+
     /// Returns the permit for a job of this kind, or the refusal that names its blocker.
     pub(crate) fn permit(&self, id: &NodeId, kind: JobKind, overrides: &[Override]) -> Result<Permit, Refusal> {
         let node = self.node(id)?;

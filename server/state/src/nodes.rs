@@ -1,6 +1,6 @@
 //! Nodes: their records, phases, connections and health.
 
-mod claims;
+pub mod claims;
 pub(crate) mod commands;
 pub mod control_planes;
 pub(crate) mod derive_phase;

@@ -67,10 +67,15 @@ impl Kind {
     /// Returns the steps that each target takes. Empty if the feature keeps its own records.
     pub const fn steps(self) -> &'static [OperationStep] {
         use OperationStep::{Cycle, Job};
+        /// Does not compile unless the step's job declares how its goal is observed.
+        const fn observed(step: OperationStep) -> OperationStep {
+            assert!(step.job().effect().is_some(), "the job of a step needs an effect");
+            step
+        }
         match self {
-            Self::KubeletRestart => &[Job(JobKind::RestartKubelet)],
-            Self::AgentUpgrade => &[Job(JobKind::UpgradeAgent)],
-            Self::Patch => &[Job(JobKind::PreparePatch), Cycle(JobKind::Patch)],
+            Self::KubeletRestart => const { &[observed(Job(JobKind::RestartKubelet))] },
+            Self::AgentUpgrade => const { &[observed(Job(JobKind::UpgradeAgent))] },
+            Self::Patch => const { &[observed(Job(JobKind::PreparePatch)), observed(Cycle(JobKind::Patch))] },
             Self::Upgrade | Self::ConfigurationChange | Self::CaRotation => &[],
             Self::Drain | Self::Reboot | Self::Uncordon | Self::Removal | Self::Replacement => &[],
             Self::CertificateRenewal | Self::Restore | Self::Install => &[],

@@ -101,7 +101,7 @@ fn node_is_no_longer_ready_after_its_machine_is_reset() {
     assert_eq!(world.node(&node).phase, Phase::Ready);
     let mut after = hello(&node, facts(2));
     let message = "remove its node".to_owned();
-    after.preflight.findings.push(Finding { check: "WasReset".into(), message, fatal: true });
+    after.preflight.findings.push(Finding { check: "WasReset".into(), message, fatal: true, ..Finding::default() });
     world.done(after);
     assert_eq!(
         (world.node(&node).phase, world.node(&node).message.to_string().as_str()),

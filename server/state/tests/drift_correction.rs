@@ -20,7 +20,7 @@ pub(crate) fn reconciled(started_ms: u64, corrected: &str) -> RecordSettings {
 
 /// Returns the finding of a node from whose kubeconfigs kubeadm has dropped a CA.
 pub(crate) fn ca_lost() -> Finding {
-    Finding { check: CA_LOST.into(), message: "admin.conf".into(), fatal: false }
+    Finding { check: CA_LOST.into(), message: "admin.conf".into(), fatal: false, ..Finding::default() }
 }
 
 /// Makes the node's agent report that it runs `version`.

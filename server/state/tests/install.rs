@@ -233,7 +233,8 @@ fn nothing_is_installed_on_a_member_or_on_a_machine_with_leftovers() {
 
     let node = world.boot_with_new_keys(9, 9, false);
     let report = |world: &mut World, check: &str| {
-        let findings = vec![Finding { check: check.into(), message: "found".into(), fatal: true }];
+        let findings =
+            vec![Finding { check: check.into(), message: "found".into(), fatal: true, ..Finding::default() }];
         let preflight = Preflight { findings, leftovers: vec!["/var/lib/etcd".into()], ..Preflight::default() };
         world.done(RecordHello { preflight, ..world::hello(&node, in_memory(9)) });
     };

@@ -19,7 +19,7 @@ struct Suggestion {
     is_in_prose: bool,
 }
 
-/// Returns the commands in Rust source: those in backticks, and those of string literals that begin with one.
+/// Returns the commands in Rust source: those in backticks or in a `fix!`, and those of string literals that begin with one.
 fn suggestions_in(source: &str) -> Vec<Suggestion> {
     let regex = |pattern| Regex::new(pattern).unwrap();
     let production = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
@@ -30,8 +30,8 @@ fn suggestions_in(source: &str) -> Vec<Suggestion> {
     let new =
         |line: &str, is_in_prose| Suggestion { line: placeholders.replace_all(line, "VALUE").into(), is_in_prose };
     let mut all = Vec::new();
-    for found in regex(r#"`muster ([^`]+)`|"(muster [a-z][^"`]*)""#).captures_iter(&joined) {
-        all.extend(found.get(1).map(|line| new(line.as_str(), false)));
+    for found in regex(r#"`muster ([^`]+)`|"(muster [a-z][^"`]*)"|" +=> "muster ([^"]+)""#).captures_iter(&joined) {
+        all.extend(found.get(1).or(found.get(3)).map(|line| new(line.as_str(), false)));
         let literal = found.get(2).map_or("", |literal| literal.as_str());
         all.extend(in_prose.captures_iter(literal).map(|command| new(&command[1], true)));
     }

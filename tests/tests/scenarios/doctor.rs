@@ -15,8 +15,8 @@ use serde_json::Value;
 fn findings(output: &muster_tests::Output, about: &str) -> Result<Vec<Value>> {
     let diagnosis: Value = serde_json::from_str(&output.stdout).with_context(|| format!("no JSON: {output:?}"))?;
     assert_eq!(diagnosis["kind"], "Diagnosis", "{diagnosis}");
-    let findings = diagnosis["findings"].as_array().cloned().unwrap_or_default();
-    Ok(findings.into_iter().filter(|finding| finding["about"] == about).collect())
+    let findings = diagnosis["problems"].as_array().cloned().unwrap_or_default();
+    Ok(findings.into_iter().filter(|finding| finding["subject"] == about).collect())
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Full, Limited};
 use muster_model::Cause;
+use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::time::timeout;
 use tonic::body::Body;
@@ -39,9 +40,20 @@ pub(crate) async fn send(
     let name = ServerName::try_from(address.map_or(config.server_name(), |_| SERVICE_NAME).to_owned());
     let name = name.map_err(|_| invalid(format!("{kubeconfig} has an invalid server name")))?;
     let address = address.map_or_else(|| config.address(), str::to_owned);
-    let tls = Arc::new(config.tls_config().map_err(invalid)?);
+    let response = Box::pin(send_to(&address, name, config.tls_config().map_err(invalid)?, request)).await;
+    response
+        .map_err(|why| Failure::untouched(Cause::ApiServerUnreachable, format!("cannot reach the API server: {why}")))
+}
+
+/// Sends a request over a new connection to `address` (`HOST:PORT`).
+pub(super) async fn send_to(
+    address: &str,
+    name: ServerName<'static>,
+    tls: ClientConfig,
+    request: &Request,
+) -> Result<Response, String> {
     let attempt = async {
-        let channel = connection::connect(&address, name, tls).await.map_err(|error| error.to_string())?;
+        let channel = connection::connect(address, name, Arc::new(tls)).await.map_err(|error| error.to_string())?;
         exchange(channel, request).await.map_err(|error| {
             // tonic's own text is only "transport error".
             let causes = std::iter::successors(Some(&*error as &dyn std::error::Error), |error| error.source());
@@ -49,9 +61,7 @@ pub(crate) async fn send(
         })
     };
     let response = timeout(TIMEOUT, Box::pin(attempt)).await;
-    let response = response.unwrap_or_else(|_| Err(format!("{address}: no response within {} s", TIMEOUT.as_secs())));
-    response
-        .map_err(|why| Failure::untouched(Cause::ApiServerUnreachable, format!("cannot reach the API server: {why}")))
+    response.unwrap_or_else(|_| Err(format!("{address}: no response within {} s", TIMEOUT.as_secs())))
 }
 
 async fn exchange(mut channel: Channel, request: &Request) -> Result<Response, StdError> {

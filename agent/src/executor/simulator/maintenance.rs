@@ -54,7 +54,7 @@ impl Simulator {
         }
         if self.has_fault(REBOOT_REQUIRED) {
             let (check, message) = (REBOOT_REQUIRED.to_owned(), "a simulated update needs a reboot".to_owned());
-            report.findings.push(Finding { check, message, fatal: false });
+            report.findings.push(Finding { check, message, fatal: false, ..Finding::default() });
         }
     }
 

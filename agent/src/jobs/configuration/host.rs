@@ -16,6 +16,8 @@ use crate::host::{Host, change_hash};
 
 /// The record's path. It outlives `kubeadm reset`, because the next join needs the settings.
 pub(crate) const RECORD: &str = "/var/lib/muster-host/applied.json";
+/// The name sorts after those of distributions and of `install-software`, so that these values win.
+pub(crate) const SYSCTL_FILE: &str = "/etc/sysctl.d/99-zz-muster-host.conf";
 /// The directory of the confirmed network. Unlike with `/etc`, files in `/run` take precedence.
 pub(crate) const NETWORK_DIR: &str = "/usr/local/lib/systemd/network";
 /// The start of its files' names. systemd-networkd uses the first that matches, and netplan's start with 10.

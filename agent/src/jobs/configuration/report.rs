@@ -15,7 +15,7 @@ use super::encryption::fingerprints;
 use super::host::HostRecord;
 use super::render::{ConfigMaps, Renderer};
 use super::transaction::{TRANSACTION, Transaction};
-use super::{BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, kubelet_overrides, manifest};
+use super::{BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, kubelet_overrides, manifest, running};
 use crate::clients::api::{self, Request};
 use crate::host::change_hash;
 use crate::host::content::read_text;
@@ -61,6 +61,7 @@ impl Kubeadm {
         let host = self.host.as_ref();
         self.add_revisions_to(report);
         report.kubelet_overrides = kubelet_overrides::foreign(host);
+        report.sysctl_overrides = running::sysctl_overrides(host);
         report.api_endpoints = kubeconfigs::endpoints(host);
         let api_server = manifest::parse(&read_text(host, &API.manifest()));
         report.has_encryption_config = manifest::flag(&api_server, encryption::FLAG).is_some();
@@ -126,6 +127,6 @@ impl Kubeadm {
         let state = self.drift.state();
         // The sum stays the same when a retry fails, so each retry causes only one check.
         let attempts = state.failures + u64::from(state.retry_at.is_some_and(|at| at <= Instant::now()));
-        change_hash(&(files, attempts, HostRecord::load(host).stamp(host)))
+        change_hash(&(files, attempts, HostRecord::load(host).stamp(host), running::sysctl_overrides(host)))
     }
 }

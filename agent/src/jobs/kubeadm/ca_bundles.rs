@@ -86,7 +86,7 @@ pub(crate) fn lost(host: &dyn Host) -> Vec<&'static str> {
 pub(crate) fn finding(host: &dyn Host) -> Option<Finding> {
     let lost = lost(host);
     let message = format!("kubeadm dropped the second CA from {}; Muster will restore it", lost.join(", "));
-    (!lost.is_empty()).then(|| Finding { check: CA_LOST.to_owned(), message, fatal: false })
+    (!lost.is_empty()).then(|| Finding { check: CA_LOST.to_owned(), message, fatal: false, ..Finding::default() })
 }
 
 /// Restores the recorded CA bundle of the kubeconfig `name`.

@@ -1,6 +1,6 @@
 //! Identifies the Node and the cluster of a machine that has already joined one.
 
-use muster_model::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH};
+use muster_model::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH, RUNNING_NODE};
 use muster_model::{Role, claim};
 use muster_trust::Pin;
 use rustls_pki_types::CertificateDer;
@@ -72,13 +72,15 @@ pub(crate) fn have_common_pin(some: &[String], others: &[String]) -> bool {
 pub(crate) fn member_finding(host: &dyn Host, requirements: Option<&Requirements>) -> Option<Finding> {
     let member = Member::read(host).ok()?;
     let own_name = claim::word(&member.name);
-    let finding = |check: &str, message: String| Some(Finding { check: check.to_owned(), message, fatal: true });
+    let finding = |check: &str, message: String| {
+        Some(Finding { check: check.to_owned(), message, fatal: true, ..Finding::default() })
+    };
     let Some((requirements, role)) = requirements.and_then(|it| Some((it, it.role?))) else {
         let message = format!(
             "this machine runs the Node {own_name} of a cluster: to keep it, approve it for that cluster with \
              `--name {own_name}`, then run `muster node adopt {own_name}`"
         );
-        return finding("Leftovers", message);
+        return finding(RUNNING_NODE, message);
     };
     if !have_common_pin(&member.ca_pins, &requirements.ca_pins) {
         return None;

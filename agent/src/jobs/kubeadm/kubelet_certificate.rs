@@ -176,6 +176,12 @@ pub(crate) fn time_without_serving_certificate(host: &dyn Host) -> Option<Durati
     Some(Duration::from_millis(host.unix_ms().saturating_sub(changed_ms)))
 }
 
+/// Returns the paths in the kubelet's certificate directory at which its serving certificate may be.
+pub(crate) fn serving_paths(host: &dyn Host) -> Vec<String> {
+    let directory = kubelet_flag(host, "--cert-dir").unwrap_or_else(|| DIRECTORY.to_owned());
+    vec![format!("{directory}/{REQUESTED_SERVING}"), SERVING[0].replace(DIRECTORY, &directory)]
+}
+
 /// Turns [`CURRENT`] into a symlink if it is a regular file. The kubelet can rotate its client
 /// certificate only if that path is a symlink (client-go util/certificate/certificate_store.go).
 pub(crate) fn enable_rotation(host: &dyn Host) -> io::Result<()> {

@@ -142,10 +142,11 @@ fn control_plane() -> Requirements {
     }
 }
 
-/// Returns the finding for `check` whose message contains all `words`. Panics if there is none.
+/// Returns the finding for `check` whose message and fix contain all `words`. Panics if there is none.
 #[track_caller]
 fn found<'a>(report: &'a Preflight, check: &str, words: &[&str]) -> &'a Finding {
-    let fits = |finding: &&Finding| finding.check == check && words.iter().all(|word| finding.message.contains(word));
+    let has = |finding: &Finding, word: &str| finding.message.contains(word) || finding.fix.contains(word);
+    let fits = |finding: &&Finding| finding.check == check && words.iter().all(|word| has(finding, word));
     report.findings.iter().find(fits).unwrap_or_else(|| panic!("no {check} with {words:?}: {:#?}", report.findings))
 }
 

@@ -9,13 +9,17 @@ use muster_model::facts::{DISK_DEGRADED, KUBELET_CERTIFICATE};
 use super::checks::Checks;
 use crate::clients::api;
 use crate::host::content::read_text;
-use crate::host::static_pods::API;
+use crate::host::static_pods::{API, PODS, Pod};
 use crate::host::{Host, manifests};
-use crate::jobs::configuration::manifest;
+use crate::jobs::configuration::host::HostRecord;
+use crate::jobs::configuration::{manifest, running};
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, kubelet_flag};
 use crate::jobs::kubeadm::existing_node::pins;
 use crate::jobs::kubeadm::kubelet_certificate;
 use crate::preflight::{Finding, Preflight, Requirements};
+
+/// The time in which a kubelet replaces a static Pod whose manifest has changed, in milliseconds.
+const RELOAD_MS: u64 = 3 * 60_000;
 
 /// Runs the checks. `joined_with` holds the cluster's settings at the time of the join. Of `report`,
 /// only the container runtime and the swap status are read.
@@ -29,6 +33,8 @@ pub(super) async fn findings(host: &dyn Host, joined_with: &Requirements, report
     checks.raid_arrays();
     checks.serving_certificate();
     checks.resolver_file();
+    checks.static_pod_flags();
+    checks.host_settings();
     checks.name_servers();
     checks.proxies();
     checks.system();
@@ -59,7 +65,7 @@ fn current_requirements(host: &dyn Host, joined_with: &Requirements) -> Requirem
 
 fn certificate_finding(host: &dyn Host) -> Option<Finding> {
     let seen = kubelet_certificate::fault(host)?;
-    Some(Finding { fatal: true, ..Finding::warning(KUBELET_CERTIFICATE, seen, "wait until Muster has replaced it") })
+    Some(Finding::fatal(KUBELET_CERTIFICATE, seen, "wait until Muster has replaced it"))
 }
 
 /// Adds the CAs that the kubelet trusts to `report`, and whether its certificate is from another. That is no
@@ -107,14 +113,31 @@ impl Checks<'_> {
         }
     }
 
-    /// Checks the file that the kubelet reads for each Pod sandbox. `kubeadm init` puts that of systemd-resolved
-    /// into the cluster's `kubelet-config` if the first control plane runs it, and every node inherits that.
+    /// Checks the file that the kubelet reads for each Pod sandbox.
     fn resolver_file(&mut self) {
         let file = &self.requirements.resolv_conf;
         if file.starts_with('/') && self.host.read(file).is_err() {
             let seen = format!("the kubelet's resolvConf is {file}, which this machine lacks");
             let fix = "create that file, or set kubelet.resolvConf for this node's pool in the cluster file";
             self.warn("ResolverFile", &seen, fix);
+        }
+    }
+
+    fn static_pod_flags(&mut self) {
+        let host = self.host;
+        let is_settled = |pod: &Pod| host.written_ms(&pod.manifest()) + RELOAD_MS < host.unix_ms();
+        if let Some(seen) = PODS.into_iter().filter(is_settled).find_map(|pod| running::outdated_flag(host, pod)) {
+            self.warn("StaticPodOutdated", &seen, running::STATIC_POD_FIX);
+        }
+    }
+
+    fn host_settings(&mut self) {
+        let record = HostRecord::load(self.host);
+        let settings = Some(&record.applied.settings).filter(|_| !record.is_unfinished);
+        let seen =
+            settings.and_then(|it| running::lost_at_boot(self.host, it).or_else(|| running::missing_proxy(self.host)));
+        if let Some(seen) = seen {
+            self.warn("HostSettingOverridden", &seen, running::HOST_FIX);
         }
     }
 

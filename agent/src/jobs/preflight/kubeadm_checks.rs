@@ -61,7 +61,8 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
         Err(error) => Err(error),
     };
     drop(host.remove(&path));
-    let failed = |message: String, fatal| Finding { check: "KubeadmPreflight".to_owned(), message, fatal };
+    let failed =
+        |message: String, fatal| Finding { check: "KubeadmPreflight".to_owned(), message, fatal, ..Finding::default() };
     let output = match run_result {
         Ok(output) if matches!(output.exit, Exit::Code(Some(_))) => output,
         Ok(_) => return vec![failed("kubeadm's checks did not finish and will be retried".to_owned(), true)],
@@ -124,8 +125,7 @@ fn finding(line: &str, requirements: &Requirements) -> Option<Finding> {
     let pattern_hint = hints::hint_for_message(text).filter(|_| check == "SystemVerification");
     let advice = pattern_hint.or(advice.map(|(_, advice)| *advice));
     let fallback = format!("fix this, or add {check} to ignorePreflightErrors in the cluster file");
-    let message = format!("{text}; {}", advice.unwrap_or(&fallback));
-    Some(Finding { check: check.to_owned(), message, fatal })
+    Some(Finding { fatal, ..Finding::warning(check, text, advice.unwrap_or(&fallback)) })
 }
 
 /// Renders a minimal kubeadm configuration for running kubeadm's preflight checks. The output is

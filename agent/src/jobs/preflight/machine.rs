@@ -84,7 +84,7 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
         && let Err(message) = Box::pin(preflight::check(host, required)).await
     {
         let (check, fatal) = (VIRTUAL_IP.to_owned(), !requirements.ignores(VIRTUAL_IP));
-        checks.findings.push(Finding { check, message, fatal });
+        checks.findings.push(Finding { check, message, fatal, ..Finding::default() });
     }
     checks.findings
 }

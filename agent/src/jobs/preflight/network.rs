@@ -5,6 +5,8 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::{IpNet, Ipv4Net};
 
+use muster_model::requirements::SYSTEMD_RESOLV_CONF;
+
 use super::checks::Checks;
 use crate::host::Proxy;
 
@@ -13,8 +15,6 @@ pub(crate) const CNI_INTERFACE_PREFIXES: [&str; 8] =
     ["cni0", "flannel", "cali", "tunl0", "vxlan.calico", "cilium_", "weave", "kube-"];
 /// The maximum number of DNS servers in a Pod's `resolv.conf`.
 const NAME_SERVERS_MAX: usize = 3;
-/// The resolver file that kubeadm configures for the kubelet when systemd-resolved is running.
-const SYSTEMD_RESOLV_CONF: &str = "/run/systemd/resolve/resolv.conf";
 
 /// An entry of the kernel's IPv4 routing table.
 struct Route {

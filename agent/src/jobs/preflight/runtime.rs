@@ -39,7 +39,7 @@ pub(super) async fn inspect(host: &dyn Host, requirements: &Requirements, report
         )
     };
     let message = format!("{socket} responds, but does not serve the CRI that the kubelet needs: {advice}");
-    Some(Finding { check: "ContainerRuntimeWithoutCri".to_owned(), message, fatal: true })
+    Some(Finding { check: "ContainerRuntimeWithoutCri".to_owned(), message, fatal: true, ..Finding::default() })
 }
 
 async fn version(host: &dyn Host, program: &'static str) -> String {

@@ -11,12 +11,13 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::binaries::KUBEADM;
+use super::effects::Goal;
 use super::{OUTAGE_TIMEOUT, Upgrade};
 use crate::clients::api::{self, Request, items};
 use crate::host::static_pods::{API, PODS};
 use crate::jobs::configuration::Scope;
 use crate::jobs::configuration::render::{self, CONFIG};
-use crate::jobs::{done, failed, map_failure_message};
+use crate::jobs::{failed, map_failure_message};
 use crate::report::{JobResult, Observations};
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
@@ -73,7 +74,7 @@ impl Upgrade<'_> {
         self.await_mirror_pods().await?;
         Box::pin(self.finish_with_kubeadm(is_left_to_kubeadm, &excluded)).await?;
         self.await_healthy().await?;
-        Ok(done(format!("the control plane runs {version}")))
+        Ok(Box::pin(self.observe(Goal::StaticPods)).await?.done(format!("the control plane runs {version}")))
     }
 
     /// Returns the preflight checks that `kubeadm upgrade` should ignore. These include

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::Upgrade;
 use super::change::Change;
+use super::effects::Goal;
 use crate::clients::api::items;
 use crate::host::content::read_text;
 use crate::host::static_pods::ETCD;
@@ -13,7 +14,7 @@ use crate::host::{Host, change_hash};
 use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::manifest::{self, parse};
 use crate::jobs::configuration::{Scope, render};
-use crate::jobs::{done, failed};
+use crate::jobs::failed;
 use crate::report::{JobResult, Observations};
 
 /// etcd's data directory, unless its manifest names another one.
@@ -116,7 +117,7 @@ impl Upgrade<'_> {
         let (from, to) = (render::version(Some(now.clone())), VersionNumbers::of(&self.target.etcd_tag));
         if from >= to {
             self.await_healthy().await?;
-            return Ok(done(format!("etcd already runs {now}")));
+            return Ok(Box::pin(self.observe(Goal::EtcdVersion(to))).await?.done(format!("etcd already runs {now}")));
         }
         if !render::is_same_minor(from, to) {
             let message = format!(
@@ -135,7 +136,7 @@ impl Upgrade<'_> {
         change.write(&path, 0o600, read_text(self.host, &path).replace(&now, &next).as_bytes());
         change.restart(ETCD);
         Box::pin(self.apply(change)).await?;
-        Ok(done(format!("etcd runs {next}")))
+        Ok(Box::pin(self.observe(Goal::EtcdVersion(to))).await?.done(format!("etcd runs {next}")))
     }
 
     /// Checks whether another voting member runs the same minor version as the local one.

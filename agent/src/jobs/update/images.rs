@@ -2,14 +2,14 @@
 //! a bundle or user-provided archives, or pulled by the container runtime.
 
 use muster_model::Cause;
-use muster_model::drift::Addon;
+use muster_model::drift::{Addon, foreign_installer};
 use serde_json::Value;
 use tokio::time::sleep;
 
 use super::archives::is_archive;
 use super::binaries::KUBEADM;
 use super::{MAX_ATTEMPTS, RETRY_DELAY, Upgrade};
-use crate::clients::api::Request;
+use crate::clients::api::{self, Request};
 use crate::host::ImageState;
 use crate::host::static_pods::ETCD;
 use crate::jobs::configuration::render::{self, CONFIG};
@@ -21,7 +21,7 @@ use crate::report::{JobResult, Observations};
 const WORKER_IMAGES: [&str; 3] = ["/pause:", "/kube-proxy", "/coredns"];
 
 impl Upgrade<'_> {
-    /// Returns the kubeadm add-ons that the cluster does not use, so that the upgrade does not
+    /// Returns the kubeadm add-ons that the cluster lacks or has replaced, so that the upgrade does not
     /// install them. A control-plane node asks the API server. A worker lacks permission for that,
     /// so it looks for a kube-proxy Pod, and assumes that CoreDNS exists.
     pub(super) async fn unused_addons(&self) -> Result<Vec<Addon>, JobResult> {
@@ -29,7 +29,10 @@ impl Upgrade<'_> {
         for (addon, resource) in [(Addon::Proxy, "daemonsets"), (Addon::Dns, "deployments")] {
             let is_present = if self.target.control_plane {
                 let path = format!("/apis/apps/v1/namespaces/kube-system/{resource}/{}", addon.name());
-                self.request(&Request::get(path)).await?.is_some()
+                self.request(&Request::get(path)).await?.is_some_and(|workload| {
+                    let entries = api::items(&workload["metadata"]["managedFields"]);
+                    foreign_installer(&Vec::from_iter(entries.iter().filter_map(|it| it["manager"].as_str()))).is_none()
+                })
             } else {
                 addon == Addon::Dns || self.has_pod_of(addon)
             };
@@ -46,7 +49,7 @@ impl Upgrade<'_> {
 
     /// Checks whether the job may succeed without `image`. This applies to CoreDNS on a worker of
     /// an imported cluster, which may not have CoreDNS.
-    fn is_optional(&self, image: &str) -> bool {
+    pub(super) fn is_optional(&self, image: &str) -> bool {
         let is_dns = image.contains(&format!("/{}", Addon::Dns.name()));
         is_dns && self.target.imported && !self.target.control_plane && !self.has_pod_of(Addon::Dns)
     }

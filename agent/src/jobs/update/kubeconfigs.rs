@@ -11,11 +11,12 @@ use tokio::time::Instant;
 
 use super::Upgrade;
 use super::change::Change;
+use super::effects::Goal;
 use crate::clients::api::{self, KUBELET, Request};
 use crate::jobs::configuration::kubeconfigs::{Client, observe};
 use crate::jobs::configuration::render::WORK;
 use crate::jobs::configuration::{self, Scope};
-use crate::jobs::{done, failed, write_failure};
+use crate::jobs::{failed, write_failure};
 use crate::report::{JobResult, Observations};
 
 /// How long a node tries to reach a new endpoint. A virtual IP or a load balancer needs a few
@@ -111,6 +112,7 @@ impl Upgrade<'_> {
         self.check_machine()?;
         let (endpoint, change) = (self.configuration_change()?.node.endpoint, Box::pin(self.plan_kubeconfigs()).await?);
         let (paths, restarted) = (Vec::from_iter(change.files.keys().cloned()), change.describe_restarts());
+        let old_kubelet = self.host.process_id("kubelet").filter(|_| change.restarts_kubelet);
         Box::pin(self.awaiting_pods(Box::pin(self.apply(change)))).await?;
         paths.iter().try_for_each(|path| self.check_server(path, &endpoint))?;
         let problem = format!(
@@ -118,11 +120,12 @@ impl Upgrade<'_> {
              kubelet`, or apply the previous cluster file"
         );
         Box::pin(self.await_heartbeat(&problem)).await?;
+        let observed = Box::pin(self.observe(Goal::Kubeconfig(old_kubelet))).await?;
         // This is not part of the transaction, whose interruption would then cause a drain.
         if let Some(applied) = configuration::applied(self.host) {
             let applied = serde_json::json!(NodeConfiguration { endpoint: endpoint.clone(), ..applied }).to_string();
             self.host.write_atomic(APPLIED_PATH, 0o600, applied.as_bytes()).map_err(write_failure(APPLIED_PATH))?;
         }
-        Ok(done(format!("the node uses {endpoint}; restarted: {restarted}")))
+        Ok(observed.done(format!("the node uses {endpoint}; restarted: {restarted}")))
     }
 }

@@ -7,6 +7,7 @@ use muster_model::release::minor;
 use tokio::time::{Instant, sleep};
 
 use super::binaries::{KUBEADM, KUBECTL, KUBELET};
+use super::effects::Goal;
 use super::health::{CRASH_LOOP_CRASHES, Restarted};
 use super::installed::Installed;
 use super::{OUTAGE_TIMEOUT, READY_TIMEOUT, Upgrade};
@@ -19,7 +20,7 @@ use crate::jobs::configuration::{Scope, manifest};
 use crate::jobs::kubeadm::change_detection::{FLAG_FILES, KUBELET_CONFIG, KUBELET_FLAGS, flags};
 use crate::jobs::kubeadm::kubelet_certificate::{SERVING_TIMEOUT, time_without_serving_certificate};
 use crate::jobs::kubeadm::logs;
-use crate::jobs::{done, failed, map_failure_message, write_failure};
+use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::{JobResult, NodeObservation, Observations};
 
 /// A copy of the previous kubelet binary, for rollback.
@@ -131,7 +132,9 @@ impl Upgrade<'_> {
         {
             Box::pin(self.unpin_unused_images(needed)).await;
         }
-        Ok(Observations { node: Some(Box::new(node)), ..done(format!("the kubelet runs {}", self.target.version)) })
+        let observed = Box::pin(self.observe(Goal::KubeletVersion)).await?;
+        let summary = format!("the kubelet runs {}", self.target.version);
+        Ok(Observations { node: Some(Box::new(node)), ..observed.done(summary) })
     }
 
     /// Replaces the kubelet binary with the downloaded target version, and restarts the kubelet. If

@@ -341,6 +341,12 @@ impl Upgrade<'_> {
 
     /// Pulls the images that `change` adds to the static Pods.
     async fn ensure_new_images(&self, change: &Change) -> Result<(), JobResult> {
+        let images = self.new_images(change);
+        if images.is_empty() { Ok(()) } else { self.ensure_images(&images).await }
+    }
+
+    /// Returns the images that `change` adds to the static Pods.
+    pub(super) fn new_images(&self, change: &Change) -> Vec<String> {
         let mut images = Vec::new();
         for pod in &change.pods {
             let path = pod.manifest();
@@ -348,7 +354,7 @@ impl Upgrade<'_> {
             let next = parse(&String::from_utf8_lossy(&change.read(self.host, &path).unwrap_or_default()));
             images.extend(manifest::images(&next).into_iter().filter(|image| !live.contains(image)));
         }
-        if images.is_empty() { Ok(()) } else { self.ensure_images(&images).await }
+        images
     }
 
     /// Returns a renderer that runs the binary `kubeadm`.

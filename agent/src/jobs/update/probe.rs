@@ -33,6 +33,8 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
 /// The file with the [`Baseline`]. It outlasts an interruption and a failure, so that neither a resumed job nor a
 /// retry takes a node that the update has broken for the measure.
 const BASELINE: &str = "/etc/kubernetes/muster/probe.json";
+/// The start of [`Baseline::update`] for a patch.
+const PATCH: &str = "patch ";
 const NOT_CREATED: &str = "Muster's leader has not created one";
 
 /// What worked before an update.
@@ -74,17 +76,31 @@ impl Upgrade<'_> {
     /// that.
     pub(in crate::jobs) async fn pass_probe_gate(&self) -> Result<(), JobResult> {
         let baseline = self.probe_baseline();
-        // Before `update-kubelet`, the leader has seen a Pod start.
+        // Before any other job, the leader has seen a Pod start.
         if !self.target.probe || (baseline.is_none() && self.job.kind == JobKind::UpdateHost) {
             return Ok(());
         }
+        Box::pin(self.require_checks(baseline.unwrap_or_default())).await
+    }
+
+    /// Passes the gate of a patch that has needed a reboot, if this node is its canary.
+    pub(in crate::jobs) async fn pass_probe_gate_after_reboot(&self) -> Result<(), JobResult> {
+        let Some(baseline) = self.stored_baseline().filter(|it| it.update.starts_with(PATCH)) else { return Ok(()) };
+        // The leader keeps no Pod for the reboot of a node whose patch was cancelled.
+        if self.probe_pods().await.is_ok_and(|pods| pods.client.is_null() && pods.peer.is_null()) {
+            return self.host.remove(BASELINE).map_err(write_failure(BASELINE));
+        }
+        Box::pin(self.require_checks(baseline.passed)).await
+    }
+
+    async fn require_checks(&self, required: BTreeSet<Check>) -> Result<(), JobResult> {
         self.phase("probe");
-        let (required, mut failing_since) = (baseline.unwrap_or_default(), None);
+        let mut failing_since = None;
         loop {
             // The leader tests the API servers' access for each new Pod.
             let pods = Box::pin(self.watch_kubelet(self.replace_probe_pod())).await?;
             let mut outcomes = Box::pin(self.run_checks(&pods)).await;
-            let Some(problem) = required.iter().find_map(|check| check.failure(outcomes.get(check)?)) else {
+            let Some(problem) = required.iter().find_map(|check| check.failure(outcomes.get(check))) else {
                 required.iter().for_each(|check| self.report_check(check, outcomes.remove(check).as_ref()));
                 return self.host.remove(BASELINE).map_err(write_failure(BASELINE));
             };
@@ -95,12 +111,20 @@ impl Upgrade<'_> {
     }
 
     fn probed_update(&self) -> String {
-        format!("{} {} {}", self.job.kind, self.target.version, self.target.generation)
+        match &self.target.patch {
+            Some(patch) => format!("{PATCH}{}", patch.operation),
+            None => format!("{} {} {}", self.job.kind, self.target.version, self.target.generation),
+        }
+    }
+
+    fn stored_baseline(&self) -> Option<Baseline> {
+        serde_json::from_str(&read_text(self.host, BASELINE)).ok()
     }
 
     fn probe_baseline(&self) -> Option<BTreeSet<Check>> {
-        let baseline: Baseline = serde_json::from_str(&read_text(self.host, BASELINE)).ok()?;
-        (baseline.update == self.probed_update()).then_some(baseline.passed)
+        self.stored_baseline()
+            .filter(|baseline| baseline.update == self.probed_update())
+            .map(|baseline| baseline.passed)
     }
 
     fn report_check(&self, check: &Check, outcome: Option<&Outcome>) {

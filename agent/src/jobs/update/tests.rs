@@ -4,6 +4,7 @@
 mod configuration_changes;
 mod credentials;
 mod downloads;
+mod effects;
 mod kubeconfigs;
 mod node_software;
 mod probe;
@@ -254,11 +255,14 @@ async fn upgrade_refuses_to_change_etcd_data_directory() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn upgrade_does_not_install_an_addon_that_the_cluster_does_not_use() {
-    let (host, target) = mk_machine(true);
-    host.world().has_proxy = false;
-    execute(&host, UpdateControlPlane, &Target { excluded: Vec::new(), ..target }).await.unwrap();
-    assert_eq!(calls(&host, &["=preflight,addon/kube-proxy,addon/coredns ", "PULL r/kube-proxy"]).len(), 1);
+async fn upgrade_does_not_install_an_addon_that_the_cluster_lacks_or_has_replaced() {
+    for installer in [None, Some("helm")] {
+        let (host, target) = mk_machine(true);
+        host.world().has_proxy = installer.is_some();
+        host.world().proxy_installer = installer;
+        execute(&host, UpdateControlPlane, &Target { excluded: Vec::new(), ..target }).await.unwrap();
+        assert_eq!(calls(&host, &["=preflight,addon/kube-proxy,addon/coredns ", "PULL r/kube-proxy"]).len(), 1);
+    }
 }
 
 #[tokio::test(start_paused = true)]

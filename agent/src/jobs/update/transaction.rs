@@ -13,11 +13,12 @@ use muster_model::configuration::APPLIED_PATH;
 use muster_model::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
 
 use super::change::Change;
+use super::effects::{Goal, KubeletFiles};
 use super::etcd::RollbackProof;
 use super::health::Restarted;
 use super::{Upgrade, encryption};
-use crate::host::content::{read_text, sha256};
-use crate::host::static_pods::ETCD;
+use crate::host::content::sha256;
+use crate::host::static_pods::{ETCD, PODS};
 use crate::host::{EntryKind, Host};
 use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::transaction::{ChangedFile, Kind, TRANSACTION, Transaction};
@@ -220,15 +221,8 @@ impl Upgrade<'_> {
             }
             outcome => outcome,
         };
-        if outcome.is_ok() && !self.is_upgrade() && transaction.files.contains_key(KUBELET_CONFIG) {
-            // The restart has also loaded any edit of the kubelet's unit.
-            let before = transaction.read_restored(self.host, KUBELET_CONFIG).unwrap_or_default();
-            let before = String::from_utf8_lossy(&before);
-            let [after, flags] = [KUBELET_CONFIG, KUBELET_FLAGS].map(|path| read_text(self.host, path));
-            outcome = self.check_overrides(&before, &after, &flags);
-            if outcome.is_ok() && !requests_serving_certificate(&before) && requests_serving_certificate(&after) {
-                outcome = self.await_serving_certificate().await;
-            }
+        if outcome.is_ok() {
+            outcome = Box::pin(self.observe_files(&transaction)).await;
         }
         if outcome.is_ok() && self.target.probe {
             outcome = self.deadline().interrupt_wait("a new Pod", Box::pin(self.pass_probe_gate())).await;
@@ -237,6 +231,26 @@ impl Upgrade<'_> {
             Ok(()) => self.commit(),
             Err(failure) => Err(Box::pin(self.fail(transaction, proof, failure)).await),
         }
+    }
+
+    /// Waits until the components run with the files of `transaction`, while it can still be rolled back.
+    async fn observe_files(&self, transaction: &Transaction) -> Result<(), JobResult> {
+        let has_changed = |path: &str| transaction.files.contains_key(path);
+        if PODS.iter().any(|pod| has_changed(&pod.manifest())) {
+            drop(Box::pin(self.observe(Goal::StaticPods)).await?);
+        }
+        if self.is_upgrade() || ![KUBELET_CONFIG, KUBELET_FLAGS].into_iter().any(has_changed) {
+            return Ok(());
+        }
+        let [config, flags] = [KUBELET_CONFIG, KUBELET_FLAGS].map(|path| {
+            String::from_utf8_lossy(&transaction.read_restored(self.host, path).unwrap_or_default()).into_owned()
+        });
+        let (before, after) = (KubeletFiles { config, flags }, KubeletFiles::read(self.host));
+        if !requests_serving_certificate(&before.config) && requests_serving_certificate(&after.config) {
+            self.check_overrides(&before.config, &after.config, &after.flags)?;
+            self.await_serving_certificate().await?;
+        }
+        Box::pin(self.observe(Goal::KubeletSettings(&before))).await.map(drop)
     }
 
     /// Rolls back `transaction`, and returns `failure` with the result of that rollback appended to

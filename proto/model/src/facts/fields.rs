@@ -278,16 +278,16 @@ impl Value for Vec<Disk> {
     }
 }
 
-/// Displays each failed preflight check on its own row. Limits each check's message to `TEXT_MAX`
+/// Displays each failed preflight check on its own row. Limits each check's message and fix to `TEXT_MAX`
 /// bytes.
 impl Value for Vec<Finding> {
     fn display_rows(&self) -> Vec<String> {
         let severity = |finding: &Finding| if finding.fatal { "blocks the join" } else { "warning" };
-        self.iter().map(|finding| format!("{}: {} ({})", finding.check, finding.message, severity(finding))).collect()
+        self.iter().map(|finding| format!("{}: {} ({})", finding.check, finding, severity(finding))).collect()
     }
 
     fn texts(&self) -> Vec<&str> {
-        self.iter().flat_map(|finding| [finding.check.as_str(), &finding.message]).collect()
+        self.iter().flat_map(|finding| [finding.check.as_str(), &finding.message, &finding.fix]).collect()
     }
 
     fn cut(&mut self, list_max: usize) {
@@ -298,7 +298,8 @@ impl Value for Vec<Finding> {
         }
         for finding in self {
             finding.check.cut(list_max);
-            finding.message = clip_to(&finding.message, TEXT_MAX);
+            finding.fix = clip_to(&finding.fix, TEXT_MAX / 2);
+            finding.message = clip_to(&finding.message, TEXT_MAX - finding.fix.len());
         }
     }
 }

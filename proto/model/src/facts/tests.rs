@@ -6,7 +6,7 @@ use super::*;
 use crate::claim::{CLAIM_MAX, TEXT_MAX};
 
 fn finding(check: &str, fatal: bool) -> Finding {
-    Finding { check: check.into(), message: "do this".into(), fatal }
+    Finding { check: check.into(), message: "do this".into(), fatal, ..Finding::default() }
 }
 
 #[test]

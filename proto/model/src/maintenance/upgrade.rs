@@ -142,6 +142,9 @@ pub struct AddonChange {
     /// The paths of the changed fields, such as `spec.template.spec.nodeSelector`. Values are left
     /// out, because they may be secret.
     pub fields: Vec<String>,
+    /// The tool that has installed the workload instead of kubeadm, such as `helm`. `fields` is then empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub installer: Option<String>,
 }
 
 /// The status of one etcd member.

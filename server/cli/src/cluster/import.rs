@@ -65,8 +65,8 @@ pub(crate) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
     console.info(&format!("{name} imported"));
     warn(&imported, console);
     console.next(&plain(&format!(
-        "save the cluster file, and run muster cluster apply -f FILE for the command that enrols each listed machine, \
-         then: muster node adopt --all --cluster {}",
+        "save the cluster file, enrol each machine with `muster snippet shell`, approve it under its Node's name, \
+         and run `muster node adopt --all --cluster {}`",
         stored.name
     )));
     console.info(&format!("To add new machines: {}", add_machines_hint(&imported, session).await));

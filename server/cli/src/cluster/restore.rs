@@ -287,7 +287,7 @@ fn summary(cluster: &str, plan: &RestorePlan, saved: &[EtcdSnapshot]) -> String 
                       Each worker is cut off until it is approved and the cluster is resumed";
         fields.add("Keys", effect.to_owned());
     }
-    for warning in &plan.warnings {
+    for warning in plan.warnings.iter().map(ToString::to_string) {
         fields.add("Warning", warning.clone());
     }
     fields.render().trim_end().to_owned()

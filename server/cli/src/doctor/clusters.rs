@@ -4,14 +4,15 @@ use std::net::IpAddr;
 
 use muster_model::condition::ClusterCondition;
 use muster_proto::admin::v1::condition;
+use muster_proto::fix;
 
 use super::fleet::{Endpoint, Fleet};
-use super::{Finding, Severity};
+use super::{Problem, warning};
 use crate::client::reach::Connection;
 use crate::show::{cluster_name, find_condition};
 
 impl Fleet {
-    pub(super) fn clusters(&self) -> Vec<Finding> {
+    pub(super) fn clusters(&self) -> Vec<Problem> {
         self.endpoints.iter().filter(|it| !self.is_ready_elsewhere(it)).filter_map(endpoint).collect()
     }
 
@@ -27,19 +28,21 @@ impl Fleet {
 
 /// Returns a finding if a cluster's API endpoint is unusable from the machine that runs `muster
 /// doctor`.
-fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
+fn endpoint(endpoint: &Endpoint) -> Option<Problem> {
     let Endpoint { cluster, host, port, initialised, reached } = endpoint;
     let why = "every machine uses this endpoint to join the cluster and to reach its API";
     let about = format!("the endpoint of {cluster}, {host}:{port},");
-    let record = format!("create a DNS record for {host} that points to the control planes or their load balancer");
+    let record = fix![
+        "create a DNS record for {host} that points to the control planes or their load balancer";
+    ];
     match &reached.connection {
         Connection::NoAddress(reason) => {
             let what = format!("{about} does not resolve here: {reason}");
-            Some(Finding { severity: Severity::Warning, ..Finding::problem("clusters", what, why, record) })
+            Some(warning("clusters", what, why, record))
         }
         _ if reached.addresses.iter().all(IpAddr::is_loopback) => {
             let what = format!("{about} resolves to loopback: each machine would look for the API on itself");
-            Some(Finding::warning("clusters", what, why, record))
+            Some(warning("clusters", what, why, record))
         }
         Connection::Accepted => None,
         // There is no control plane yet that could respond.
@@ -47,9 +50,11 @@ fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
         connection => {
             let addresses: Vec<String> = reached.addresses.iter().map(ToString::to_string).collect();
             let what = format!("{about} does not answer here at {}: {connection}", addresses.join(", "));
-            let fix = "check that the load balancer or virtual IP is up and forwards to a control plane: muster get \
-                 nodes --role control-plane";
-            Some(Finding::warning("clusters", what, why, fix))
+            let fix = fix![
+                "check that the load balancer or virtual IP is up and forwards to a control plane"
+                    => "muster get nodes --role control-plane"
+            ];
+            Some(warning("clusters", what, why, fix))
         }
     }
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
-use muster_model::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status, event::Reason, server::State as ServerState};
+use muster_proto::{Fix, fix};
 
 use super::probe::{ServerProbe, is_same};
-use super::{Diagnosis, Finding, Severity, SkippedCheck, truncated_list};
+use super::{Diagnosis, SkippedCheck, advice, broken, truncated_list, warning};
 use crate::client::reach::{Connection, Reachability};
 use crate::console::span;
 use crate::exit::{Exit, Failure};
@@ -105,40 +105,24 @@ impl Fleet {
             (Some(_), Some(fetched), _) => fetched.clone(),
             (Some(_), None, _) => {
                 let (what, why) = ("the fleet's health is unknown", "no server returned the list of problems");
-                return diagnosis.findings.push(Finding::problem("servers", what, why, "try again: muster status"));
+                return diagnosis.problems.push(broken("servers", what, why, fix!["try again" => "muster status"]));
             }
         };
-        diagnosis.findings.extend(verdict.problems.iter().map(|problem| self.finding(problem)));
+        diagnosis.problems.extend(verdict.problems.iter().map(|problem| self.with_local_view(problem)));
         diagnosis.sentence = verdict.sentence;
     }
 
-    /// Converts a problem into a finding. For a server that is down, adds the result of probing it
-    /// from this machine.
-    fn finding(&self, problem: &Problem) -> Finding {
-        let about = match problem.kind() {
-            _ if !problem.nodes.is_empty() => "machines",
-            Kind::ApprovalQueueFull => "machines",
-            Kind::NoQuorum | Kind::NoLeader => "quorum",
-            Kind::CertificatesExpiring | Kind::CredentialsExpiring => "certificates",
-            _ if problem.condition() == <&str>::from(ClusterCondition::CertificatesValid) => "certificates",
-            Kind::ClusterUnhealthy | Kind::AddonNotReady | Kind::SnapshotOld | Kind::StalePki => "clusters",
-            Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause => "clusters",
-            Kind::ConfigurationMismatch | Kind::PatchFailed => "clusters",
-            Kind::BackupOld | Kind::BackupFailed | Kind::BackupSettingsMismatch => "backups",
-            _ => "servers",
-        };
+    /// Adds to the problem of a server whether this machine reaches it.
+    fn with_local_view(&self, problem: &Problem) -> Problem {
         let mut servers = self.status.iter().flat_map(|status| &status.servers);
         let server =
             servers.find(|it| problem.kind() == Kind::ServerDown && problem.subject == format!("server {}", it.id));
-        let why = match server.and_then(|server| self.probe_of(server)).map(|probed| &probed.reached.connection) {
+        let reason = match server.and_then(|server| self.probe_of(server)).map(|probed| &probed.reached.connection) {
             Some(Connection::Accepted) => format!("{}. From here it can be reached", problem.reason),
             Some(connection) => format!("{}. From here: {connection}", problem.reason),
             None => problem.reason.clone(),
         };
-        let why = problem.effects.iter().cloned().chain([why]).collect::<Vec<_>>().join("; ");
-        let severity =
-            if problem.severity() == verdict::Severity::Broken { Severity::Problem } else { Severity::Warning };
-        Finding { severity, about, what: problem.what.clone(), why, fix: problem.fix_line() }
+        problem.clone().because(reason)
     }
 
     /// Checks whether the resource list named `list` (`clusters`, `machines` or `events`) was
@@ -147,24 +131,24 @@ impl Fleet {
         self.status.is_some() && self.skipped.iter().all(|skipped| skipped.about != list)
     }
 
-    fn user(&self) -> Vec<Finding> {
+    fn user(&self) -> Vec<Problem> {
         let mut findings = Vec::new();
         let left = self.user.certificate_end.map(|end| end.as_second() - self.now.as_second());
         if let Some(left) = left.filter(|left| *left < USER_SOON_S) {
             let what = format!("your certificate expires in {}", span(left.unsigned_abs()));
             let why = "servers reject an expired certificate; other commands normally renew it long before then";
-            findings.push(Finding::warning(
+            findings.push(warning(
                 "context",
                 what,
                 why,
-                "muster user renew; a user that was added with --ttl or --to-file must be added again instead",
+                fix!["" => "muster user renew"; "a user that was added with --ttl or --to-file must be added again instead"],
             ));
         }
         if self.user.key_is_open {
             let key = self.user.key.display();
             let what = format!("others on this machine can read {key}");
             let why = "anyone with this key can act as you in the fleet";
-            findings.push(Finding::problem("context", what, why, format!("chmod 600 {key}")));
+            findings.push(broken("context", what, why, fix!["" => "chmod 600 {key}"]));
         }
         findings
     }
@@ -175,7 +159,7 @@ impl Fleet {
 
     /// Returns a finding if `server` has a problem that the shared health evaluation (the `verdict`
     /// module) does not already report.
-    fn server(&self, server: &Server) -> Option<Finding> {
+    fn server(&self, server: &Server) -> Option<Problem> {
         let (id, probed) = (server.id, self.probe_of(server));
         let name = format!("server {id} ({})", server.address);
         if server.state() == ServerState::Pending {
@@ -184,7 +168,7 @@ impl Fleet {
         if server.state() == ServerState::Approved {
             let why = "the fleet cannot use an approved server until it has started";
             let what = format!("{name} was approved: {}", server.message);
-            return Some(Finding::warning("servers", what, why, "on its host: systemctl start muster"));
+            return Some(warning("servers", what, why, fix!["on its host" => "systemctl start muster"]));
         }
         let is_learner = server.role == "learner";
         let matters = if is_learner { LOST_LEARNER_IMPACT } else { LOST_VOTER_IMPACT };
@@ -193,11 +177,9 @@ impl Fleet {
             // A learner rejects admin API calls, so only the leader's view of it counts.
             && !(is_learner && failure.exit == Exit::Unreachable)
         {
-            let fix = failure
-                .next
-                .clone()
-                .unwrap_or_else(|| "on its host: muster doctor; journalctl -u muster -n 50".to_owned());
-            return Some(Finding::problem("servers", format!("{name} refuses: {}", failure.message), matters, fix));
+            let inspect = || fix!["on its host" => "muster doctor", "journalctl -u muster -n 50"];
+            let fix = failure.next.as_deref().map_or_else(inspect, advice);
+            return Some(broken("servers", format!("{name} refuses: {}", failure.message), matters, fix));
         }
         let connection = probed.map(|probed| &probed.reached.connection);
         if server.state() == ServerState::Unreachable {
@@ -206,17 +188,20 @@ impl Fleet {
         // Without a leader, only this probe shows which servers are down.
         if server.state() == ServerState::Unknown {
             let connection = connection.filter(|connection| **connection != Connection::Accepted)?;
-            return Some(Finding::problem("servers", format!("{name}: {connection}"), matters, start(connection)));
+            return Some(broken("servers", format!("{name}: {connection}"), matters, start(connection)));
         }
         if let Some(connection) = connection.filter(|connection| !is_learner && **connection != Connection::Accepted) {
             let what = format!("{name} is running but unreachable from this machine: {connection}");
             let why = "commands on this machine cannot fail over to that server";
-            let fix = "open its admin API port (9445) to this machine, or correct its address: [server] advertise";
-            return Some(Finding::warning("servers", what, why, fix));
+            let fix = fix![
+                "open its admin API port (9445) to this machine, or correct its address: [server] advertise";
+            ];
+            return Some(warning("servers", what, why, fix));
         }
         (!server.message.is_empty() && server.state() != ServerState::Promoting).then(|| {
-            let fix = if server.next.is_empty() { format!("muster describe server {id}") } else { server.next.clone() };
-            Finding::warning(
+            let fix =
+                if server.next.is_empty() { fix!["" => "muster describe server {id}"] } else { advice(&server.next) };
+            warning(
                 "servers",
                 format!("{name}: {}", server.message),
                 "the fleet is reliable only while all its servers are healthy and consistent",
@@ -226,27 +211,27 @@ impl Fleet {
     }
 
     /// Returns findings for addresses in the context that no longer belong to a server.
-    fn unknown_addresses<'a>(&'a self, servers: &'a [Server]) -> impl Iterator<Item = Finding> + 'a {
+    fn unknown_addresses<'a>(&'a self, servers: &'a [Server]) -> impl Iterator<Item = Problem> + 'a {
         let is_known = |probed: &&ServerProbe| {
             servers.iter().flat_map(|server| &server.user_urls).any(|url| is_same(url, &probed.url))
         };
         self.probed.iter().filter(move |probed| !is_known(probed) && probed.answer.is_err()).map(|probed| {
             let what = format!("the context lists {}, but the fleet has no server there", probed.url);
             let why = "every command that tries this address first is delayed";
-            Finding::warning("context", what, why, "remove it from `servers` in ~/.config/muster/config.toml")
+            warning("context", what, why, fix!["remove it from `servers` in ~/.config/muster/config.toml"])
         })
     }
 
-    fn clock(&self, status: &Status) -> Option<Finding> {
+    fn clock(&self, status: &Status) -> Option<Problem> {
         let ahead = self.now.as_second() - status.server_time.as_ref()?.seconds;
         let side = if ahead > 0 { "ahead of" } else { "behind" };
         let what = format!("this machine's clock is {} {side} the fleet's time", span(ahead.unsigned_abs()));
         let why = "valid certificates can appear expired or not yet valid";
-        let fix = "timedatectl set-ntp true, or set it by hand";
-        (ahead.abs() > CLOCK_OFF_S).then(|| Finding::warning("clock", what, why, fix))
+        let fix = fix!["" => "timedatectl set-ntp true"; "or set it by hand"];
+        (ahead.abs() > CLOCK_OFF_S).then(|| warning("your clock", what, why, fix))
     }
 
-    fn versions(&self, status: &Status) -> Vec<Finding> {
+    fn versions(&self, status: &Status) -> Vec<Problem> {
         let mut findings = Vec::new();
         let own = muster_common::program::version();
         let mut servers: BTreeMap<&str, Vec<String>> = BTreeMap::new();
@@ -257,22 +242,24 @@ impl Fleet {
             let each = servers.iter().map(|(version, ids)| format!("{version} (server {})", truncated_list(ids)));
             let what = format!("servers run different versions: {}", each.collect::<Vec<_>>().join(", "));
             let why = "mixed versions are supported, but new features are unavailable until the upgrade is finished";
-            let fix =
-                "upgrade the others, one at a time and the leader last, or roll back: docs/admin/upgrade-muster.md";
-            findings.push(Finding::warning("versions", what, why, fix));
+            let fix = fix![
+                "upgrade the others, one at a time and the leader last, or roll back: \
+                     docs/admin/upgrade-muster.md";
+            ];
+            findings.push(warning("versions", what, why, fix));
         }
         if !servers.is_empty() && !servers.contains_key(own.as_str()) {
             let what = format!("this binary is version {own}, which no server runs");
-            let fix = "install the servers' version on this machine";
-            findings.push(Finding::warning("versions", what, "it may not understand their responses", fix));
+            let fix = fix!["install the servers' version on this machine"];
+            findings.push(warning("versions", what, "it may not understand their responses", fix));
         }
         let is_other =
             |node: &&Node| !node.agent_version.is_empty() && !servers.contains_key(node.agent_version.as_str());
         let others: Vec<String> = self.nodes.iter().filter(is_other).map(|node| label(node).to_owned()).collect();
         if !servers.is_empty() && !others.is_empty() {
             let what = format!("agents with a different version than the servers: {}", truncated_list(&others));
-            let fix = "with the files of the servers' release: muster agent upgrade DIR";
-            findings.push(Finding::warning(
+            let fix = fix!["with the files of the servers' release" => "muster agent upgrade DIR"];
+            findings.push(warning(
                 "versions",
                 what,
                 "these agents may not support a step that the servers request",
@@ -295,11 +282,8 @@ impl Fleet {
             return diagnosis.record_skipped("backups", "the retained events do not cover the last 30 days");
         }
         let why = "if most servers are lost, the keys of all clusters are lost with them";
-        let fix = "schedule backups (docs/admin/backup.md), or: muster backup FILE --key-file KEY";
-        diagnosis.record_checked(
-            "backups",
-            [Finding::warning("backups", "no backup was made in the last 30 days", why, fix)],
-        );
+        let fix = fix!["schedule backups (docs/admin/backup.md), or" => "muster backup FILE --key-file KEY"];
+        diagnosis.record_checked("backups", [warning("backups", "no backup was made in the last 30 days", why, fix)]);
     }
 }
 
@@ -309,33 +293,33 @@ const LOST_VOTER_IMPACT: &str = "the fleet stops if its voters lose quorum";
 const LOST_LEARNER_IMPACT: &str = "it cannot be promoted until it has caught up";
 
 /// Returns the suggested fix for a server that is unusable from this machine.
-fn start(connection: &Connection) -> &'static str {
+fn start(connection: &Connection) -> Fix {
     match connection {
         Connection::Accepted | Connection::Refused => {
-            "on its host: systemctl start muster; journalctl -u muster -n 50 shows why it exited"
+            fix!["on its host" => "systemctl start muster"; "to see why it exited" => "journalctl -u muster -n 50"]
         }
         Connection::NoAnswer | Connection::NoRoute(_) | Connection::NoAddress(_) => {
-            "start its host and check that no firewall blocks port 9445; if its address has changed: --server URL"
+            fix![
+                "start its host and check that no firewall blocks port 9445; if its address has changed: \
+                     --server URL";
+            ]
         }
     }
 }
 
 /// Returns a finding that explains why the probed server did not respond. Used when none of the
 /// servers responds.
-fn unreachable_finding(probed: &ServerProbe) -> Finding {
+fn unreachable_finding(probed: &ServerProbe) -> Problem {
     let ServerProbe { url, reached, answer } = probed;
-    let start = start(&reached.connection).to_owned();
+    let start = start(&reached.connection);
     let (what, fix) = match (&reached.connection, answer) {
-        (Connection::Accepted, Err(failure)) => (failure.message.clone(), failure.next.clone().unwrap_or(start)),
+        (Connection::Accepted, Err(failure)) => {
+            (failure.message.clone(), failure.next.as_deref().map_or(start, advice))
+        }
         (connection, _) => (connection.to_string(), start),
     };
     let about = if answer.as_ref().is_err_and(|failure| failure.exit == Exit::Sealed) { "seal key" } else { "servers" };
-    Finding::problem(
-        about,
-        format!("{url}: {what}"),
-        "no server of the fleet answers, so no command works from here",
-        fix,
-    )
+    broken(about, format!("{url}: {what}"), "no server of the fleet answers, so no command works from here", fix)
 }
 
 /// Briefly describes why a server returned no status.
@@ -349,7 +333,7 @@ pub(crate) fn describe_probe_failure(probed: &ServerProbe, failure: &Failure) ->
 
 /// Returns a warning if the number of Raft voters is inadvisable, or if losing one more voter would
 /// break quorum.
-fn quorum(status: &Status) -> Option<Finding> {
+fn quorum(status: &Status) -> Option<Problem> {
     let (what, fix) = Voters::from_servers(&status.servers).advice().filter(|_| !status.stale)?;
-    Some(Finding::warning("quorum", what, LOST_VOTER_IMPACT, fix))
+    Some(warning("quorum", what, LOST_VOTER_IMPACT, fix))
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::{Diagnosis, Finding, Severity};
+use super::{Diagnosis, Problem, Severity, broken, warning};
+use muster_proto::fix;
 
 /// Free disk space, in bytes, below which the server is about to run out of space.
 const FREE_MIN_BYTES: u64 = 256 << 20;
@@ -162,9 +163,9 @@ pub(super) fn diagnose_host(inspection: &HostInspection, probes: &HostProbes, di
             return diagnosis.record_skipped("this host", why);
         }
         HostInspection::BadSettings(why) => {
-            let fix = "fix that file, or specify another one; muster serve --print-config shows all settings";
-            let finding =
-                Finding::problem("settings", why.clone(), "muster serve does not start with these settings", fix);
+            let fix =
+                fix!["fix that file, or specify another one; to show all settings" => "muster serve --print-config"];
+            let finding = broken("settings", why.clone(), "muster serve does not start with these settings", fix);
             return diagnosis.record_checked("settings", [finding]);
         }
         HostInspection::HiddenSettings(why) => {
@@ -189,80 +190,85 @@ pub(super) fn diagnose_host(inspection: &HostInspection, probes: &HostProbes, di
     }
 }
 
-fn clock() -> Finding {
-    Finding::warning(
+fn clock() -> Problem {
+    warning(
         "clock",
         "no time server sets this host's clock",
         "certificates and tokens are valid for only hours, so a host whose clock drifts gets rejected",
-        "timedatectl set-ntp true, or run chrony",
+        fix!["" => "timedatectl set-ntp true"; "or run chrony"],
     )
 }
 
 /// Returns the finding for a line of `/readyz?verbose`, if it reports a failed check.
-fn health(line: &str) -> Option<Finding> {
+fn health(line: &str) -> Option<Problem> {
     let (check, why) = line.strip_prefix("[-]")?.split_once(" failed: ")?;
     let (about, matters, fix) = match check {
         "seal" => (
             "seal key",
             "without its seal key a server cannot decrypt secrets or serve requests",
-            "restore the key to the location set in [seal]; the server resumes automatically",
+            fix!["restore the key to the location set in [seal]; the server resumes automatically"],
         ),
         "leader" | "quorum" | "start" => (
             "quorum",
             "without quorum nothing can be changed and no machine can join",
-            "start the other servers (systemctl start muster); muster server list --stale lists them; if most are \
-             lost for good: muster storage force-new-cluster",
+            fix![
+                "start the other servers" => "systemctl start muster";
+                "to list them" => "muster server list --stale";
+                "if most are lost for good" => "muster storage force-new-cluster";
+            ],
         ),
         "clock" => (
             "clock",
             "with a wrong clock, this server and its peers reject each other's certificates",
-            "timedatectl set-ntp true, or set it by hand",
+            fix!["" => "timedatectl set-ntp true"; "or set it by hand"],
         ),
         "certificate" => (
             "certificates",
             "other servers reject a server whose certificate has expired",
-            "open port 9446 to the other servers: any voter can issue a new certificate",
+            fix!["open port 9446 to the other servers: any voter can issue a new certificate"],
         ),
         _ => (
             "server",
             "this server is not ready",
-            "if this lasts more than a minute: systemctl restart muster; journalctl -u muster -n 50 has the reason",
+            fix!["if this lasts more than a minute" => "systemctl restart muster"; "for the reason" => "journalctl -u muster -n 50"],
         ),
     };
-    Some(Finding::problem(about, format!("the server on this host reports: {why}"), matters, fix))
+    Some(broken(about, format!("the server on this host reports: {why}"), matters, fix))
 }
 
 /// Diagnoses a local server that is not running, and reports anything that would prevent it from
 /// starting.
 fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
     if host.has_data {
-        let fix = "systemctl start muster; journalctl -u muster -n 50 shows why it exited";
+        let fix = fix!["" => "systemctl start muster"; "to see why it exited" => "journalctl -u muster -n 50"];
         let why = "machines, users and the other servers can't use it";
-        diagnosis.findings.push(Finding::problem("server", "the server on this host is not running", why, fix));
+        diagnosis.problems.push(broken("server", "the server on this host is not running", why, fix));
     }
     diagnosis.record_checked("ports", ports(host));
     diagnosis.check("data", &host.refusal, |what| {
-        let fix = "follow the instructions in that message, then: muster doctor";
-        Finding::problem("data", what, "muster serve refuses to start with this data directory", fix)
+        let fix = fix!["follow the instructions in that message, then" => "muster doctor"];
+        broken("data", what, "muster serve refuses to start with this data directory", fix)
     });
     if let Some(path) = &host.missing_credential {
         let path = path.display();
         let why = "muster.service requires it, and systemd does not start the service without it";
         let fix = if host.has_data {
-            format!("restore the seal key from your copy: systemd-creds encrypt --name=seal-key seal.key {path}")
+            fix!["restore the seal key from your copy" => "systemd-creds encrypt --name=seal-key seal.key {path}"]
         } else {
-            "muster server init; to join an existing fleet instead: muster server init --no-start".to_owned()
+            fix!["" => "muster server init"; "to join an existing fleet instead" => "muster server init --no-start"]
         };
-        return diagnosis
-            .record_checked("seal key", [Finding::problem("seal key", format!("{path} is missing"), why, fix)]);
+        return diagnosis.record_checked("seal key", [broken("seal key", format!("{path} is missing"), why, fix)]);
     }
     diagnosis.check("seal key", &host.sealed, |what| {
-        let fix = "restore the key to the location set in [seal], with mode 0600; no other key can decrypt this data";
-        Finding::problem("seal key", what, "a server that starts without its seal key cannot serve requests", fix)
+        let fix = fix![
+            "restore the key to the location set in [seal], with mode 0600; no other key can decrypt this \
+                 data";
+        ];
+        broken("seal key", what, "a server that starts without its seal key cannot serve requests", fix)
     });
 }
 
-fn ports(host: &Host) -> Vec<Finding> {
+fn ports(host: &Host) -> Vec<Problem> {
     let list = |kind: ErrorKind| -> Vec<String> {
         let ports = host.ports.iter().filter(|port| port.taken == Some(kind));
         ports.map(|port| format!("{} ({})", port.address.port(), port.setting)).collect()
@@ -274,41 +280,42 @@ fn ports(host: &Host) -> Vec<Finding> {
     if !used.is_empty() {
         let what = format!("in use by another process: port {}", used.join(", "));
         let fix =
-            format!("ss -ltnp shows which process; stop it, or give muster another port: [server.ports] in {file}");
-        findings.push(Finding::problem("ports", what, matters, fix));
+            fix!["to find the process" => "ss -ltnp"; "stop it, or give muster another port: [server.ports] in {file}"];
+        findings.push(broken("ports", what, matters, fix));
     }
     let foreign = host.ports.iter().find(|port| port.taken == Some(ErrorKind::AddrNotAvailable));
     if let Some(port) = foreign {
         let what = format!("{} is not an address of this host", port.address.ip());
-        let fix = format!(
-            "ip -brief address lists the available addresses; put one into [server] listen in {file}, or 0.0.0.0"
-        );
-        findings.push(Finding::problem("ports", what, matters, fix));
+        let fix = fix![
+            "to list the available addresses" => "ip -brief address";
+            "put one into [server] listen in {file}, or 0.0.0.0";
+        ];
+        findings.push(broken("ports", what, matters, fix));
     }
     let low = list(ErrorKind::PermissionDenied);
     if !low.is_empty() {
         let what = format!("only root may listen on port {}", low.join(", "));
-        let fix = format!("use ports 1024 or higher: [server.ports] in {file}");
-        findings.push(Finding::problem("ports", what, matters, fix));
+        let fix = fix!["use ports 1024 or higher: [server.ports] in {file}"];
+        findings.push(broken("ports", what, matters, fix));
     }
     findings
 }
 
-fn disk(disk: &Disk) -> Vec<Finding> {
+fn disk(disk: &Disk) -> Vec<Problem> {
     let mut findings = Vec::new();
     let directory = disk.directory.display();
     match disk.kind {
-        Some(DiskKind::Memory) => findings.push(Finding::problem(
+        Some(DiskKind::Memory) => findings.push(broken(
             "disk",
             format!("{directory} is on an in-memory file system"),
             "a reboot erases the Raft log, including all cluster keys",
-            "put [server] data_dir on a disk",
+            fix!["put [server] data_dir on a disk"],
         )),
-        Some(DiskKind::Network) => findings.push(Finding::warning(
+        Some(DiskKind::Network) => findings.push(warning(
             "disk",
             format!("{directory} is on a network file system"),
             "this server stalls whenever the network does",
-            "put [server] data_dir on a local disk: the other servers already hold replicas",
+            fix!["put [server] data_dir on a local disk: the other servers already hold replicas"],
         )),
         None => {}
     }
@@ -316,20 +323,19 @@ fn disk(disk: &Disk) -> Vec<Finding> {
     if free < FREE_ENOUGH_BYTES {
         let what = format!("{} MiB are free for {directory}", free >> 20);
         let matters = "the server exits on the first failed write";
-        let fix = format!("free up space (du -xh / | sort -h | tail), or put a larger disk under {directory}");
-        let finding = Finding::warning("disk", what, matters, fix);
-        let severity = if free < FREE_MIN_BYTES { Severity::Problem } else { finding.severity };
-        findings.push(Finding { severity, ..finding });
+        let fix = fix!["free up space" => "du -xh / | sort -h | tail"; "or put a larger disk under {directory}"];
+        let finding = warning("disk", what, matters, fix);
+        findings.push(if free < FREE_MIN_BYTES { finding.with_severity(Severity::Broken) } else { finding });
     }
     if let Ok(sync) = disk.sync
         && sync > SYNC_GOOD
     {
-        findings.push(Finding::warning(
+        findings.push(warning(
             "disk",
             format!("an fsync in {directory} takes {} ms", sync.as_millis()),
             "every change waits for an fsync on a quorum of servers, and a leader whose disk hangs for half a \
              second is replaced",
-            "put data_dir on an SSD, and write-heavy workloads on another disk",
+            fix!["put data_dir on an SSD, and write-heavy workloads on another disk"],
         ));
     }
     findings
@@ -337,22 +343,22 @@ fn disk(disk: &Disk) -> Vec<Finding> {
 
 /// Returns a finding if the server's advertised name does not resolve, or resolves only to loopback
 /// addresses.
-fn name(host: &Host, leads_to: &Result<Vec<IpAddr>, String>) -> Option<Finding> {
+fn name(host: &Host, leads_to: &Result<Vec<IpAddr>, String>) -> Option<Problem> {
     let (name, file) = (&host.advertised, host.file.display());
     let matters = "machines, users and other servers connect to this server by that name";
     match leads_to {
-        Err(why) => Some(Finding::problem(
+        Err(why) => Some(broken(
             "name",
             format!("{name} does not resolve: {why}"),
             matters,
-            format!("create a DNS record for it, or put an address into [server] advertise in {file}"),
+            fix!["create a DNS record for it, or put an address into [server] advertise in {file}"],
         )),
         Ok(addresses) if addresses.iter().all(IpAddr::is_loopback) => {
             let what = format!("others can't reach {name}: it resolves to a loopback address");
-            let fix = format!(
-                "put a name or address that others reach into [server] advertise in {file}; see /etc/hosts, too"
-            );
-            Some(Finding::warning("name", what, matters, fix))
+            let fix = fix![
+                "put a name or address that others reach into [server] advertise in {file}; see /etc/hosts, too";
+            ];
+            Some(warning("name", what, matters, fix))
         }
         Ok(_) => None,
     }
@@ -360,22 +366,25 @@ fn name(host: &Host, leads_to: &Result<Vec<IpAddr>, String>) -> Option<Finding> 
 
 fn open_files(host: &Host, metrics: Option<&str>, diagnosis: &mut Diagnosis) {
     let figure = |name: &str| metrics?.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
-    let warning = |what: String| {
-        let fix = "LimitNOFILE=131072 in its unit (systemctl edit muster), or ulimit -n 65536 before muster serve";
+    let too_few = |what: String| {
+        let fix = fix![
+            "set LimitNOFILE=131072 in its unit" => "systemctl edit muster";
+            "or, in the shell that starts it" => "ulimit -n 65536";
+        ];
         let why = "each connected agent uses a file descriptor; when none are left, machines cannot connect";
-        Finding::warning("open files", what, why, fix)
+        warning("open files", what, why, fix)
     };
     if let (Some(open), Some(max)) = (figure("process_open_fds"), figure("process_max_fds")) {
-        let finding = warning(format!("the server has {open} open files, with a limit of {max}"));
+        let finding = too_few(format!("the server has {open} open files, with a limit of {max}"));
         let finding = match (open > 0.8 * max, max < 4096.0) {
-            (true, _) => Some(Finding { severity: Severity::Problem, ..finding }),
+            (true, _) => Some(finding.with_severity(Severity::Broken)),
             (false, true) => Some(finding),
             (false, false) => None,
         };
         diagnosis.record_checked("open files", finding);
     } else if let Some(max) = host.open_files.filter(|_| metrics.is_none()) {
         let what = format!("a server started from this shell is limited to {max} open files");
-        diagnosis.record_checked("open files", (max < OPEN_FILES_ENOUGH).then(|| warning(what)));
+        diagnosis.record_checked("open files", (max < OPEN_FILES_ENOUGH).then(|| too_few(what)));
     }
 }
 

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::*;
 use muster_proto::admin::v1::{event::Reason, server::State as ServerState};
 use muster_proto::enrolment::v1::Phase;
 
-use super::Severity::{Problem, Warning};
+use super::Severity::{Broken, Notice};
 use super::fleet::Endpoint;
 use super::probe::ServerProbe;
 use super::*;
@@ -46,7 +46,7 @@ fn mk_fleet() -> Fleet {
     Fleet { now: noon(), probed: probed.collect(), status: Some(status), ..Fleet::default() }
 }
 
-fn found(change: impl FnOnce(&mut Fleet)) -> Vec<Finding> {
+fn found(change: impl FnOnce(&mut Fleet)) -> Vec<Problem> {
     let mut fleet = mk_fleet();
     change(&mut fleet);
     let (nodes, clusters) = (fleet.nodes.iter().collect(), fleet.clusters.iter().collect());
@@ -59,7 +59,7 @@ fn found(change: impl FnOnce(&mut Fleet)) -> Vec<Finding> {
     fleet.verdict = Some(crate::verdict::printable(verdict));
     let mut diagnosis = Diagnosis::default();
     fleet.diagnose(&mut diagnosis);
-    diagnosis.findings
+    diagnosis.problems
 }
 
 fn servers(fleet: &mut Fleet) -> &mut Vec<Server> {
@@ -75,10 +75,13 @@ fn fail_probe(fleet: &mut Fleet, at: usize, connection: Connection) {
 /// `fix`.
 fn check(change: impl FnOnce(&mut Fleet), about: &str, severity: Severity, what: &str, fix: &str) {
     let findings = found(change);
-    let finding = findings.iter().find(|finding| finding.about == about);
+    let finding = findings.iter().find(|finding| topic(finding) == about);
     let finding = finding.unwrap_or_else(|| panic!("nothing about {about}: {findings:?}"));
     assert!(finding.what.starts_with(what), "{finding:?}");
-    assert!(finding.severity == severity && finding.fix.contains(fix) && !finding.why.is_empty(), "{finding:?}");
+    assert!(
+        finding.severity() == severity && finding.fix_line().contains(fix) && !finding.effects.is_empty(),
+        "{finding:?}"
+    );
 }
 
 #[test]
@@ -118,28 +121,28 @@ fn unreachable_server_is_reported_with_fix() {
     check(
         lost(Connection::Refused),
         "servers",
-        Problem,
+        Broken,
         &format!("{name} does not answer"),
         "systemctl start muster; to see why it exited: journalctl -u muster -n 50; if it runs, open port 9446 \
          between the servers; if it is lost for good: muster server remove 2",
     );
-    assert!(found(lost(Connection::Refused))[0].why.contains("From here: the host is up, but nothing listens"));
-    assert!(found(lost(Connection::NoAnswer))[0].why.contains("From here: the host is down"));
+    assert!(found(lost(Connection::Refused))[0].reason.contains("From here: the host is up, but nothing listens"));
+    assert!(found(lost(Connection::NoAnswer))[0].reason.contains("From here: the host is down"));
     check(
         lost(Connection::Refused),
         "quorum",
-        Warning,
+        Notice,
         "2 of 3 voters are reachable: if one more is lost",
         "restore the lost voters",
     );
     let cut_off = |fleet: &mut Fleet| servers(fleet)[1].set_state(ServerState::Unreachable);
-    check(cut_off, "servers", Problem, &format!("{name} does not answer"), "port 9446");
-    assert!(found(cut_off)[0].why.ends_with("From here it can be reached"));
+    check(cut_off, "servers", Broken, &format!("{name} does not answer"), "port 9446");
+    assert!(found(cut_off)[0].reason.ends_with("From here it can be reached"));
     let behind_a_firewall = |fleet: &mut Fleet| fail_probe(fleet, 1, Connection::NoAnswer);
     check(
         behind_a_firewall,
         "servers",
-        Warning,
+        Notice,
         &format!("{name} is running but unreachable from this machine"),
         "(9445)",
     );
@@ -152,31 +155,31 @@ fn server_is_reported_if_it_is_sealed_or_has_clock_skew_or_has_not_finished_join
     check(
         sealed,
         "servers",
-        Problem,
+        Broken,
         "server 3 (192.0.2.3:9446) refuses: the server is sealed",
         "restore the server's seal key",
     );
     let wrong_clock = |fleet: &mut Fleet| servers(fleet)[2].message = "its clock is 5 min behind: set it".into();
-    check(wrong_clock, "servers", Warning, "server 3 (192.0.2.3:9446): its clock is", "muster describe server 3");
+    check(wrong_clock, "servers", Notice, "server 3 (192.0.2.3:9446): its clock is", "muster describe server 3");
     let asks = |fleet: &mut Fleet| {
         let next = "muster server approve 4 --fingerprint sha256:aa".into();
         let message = "compare its key".into();
         servers(fleet).push(Server { next, message, role: String::new(), ..mk_server(4, "Pending") });
     };
-    check(asks, "servers", Warning, "server 4 (192.0.2.4:9446) requests to join", "muster server approve 4");
+    check(asks, "servers", Severity::Decide, "server 4 (192.0.2.4:9446) requests to join", "muster server approve 4");
     let let_in = |fleet: &mut Fleet| servers(fleet).push(mk_server(4, "Approved"));
-    check(let_in, "servers", Warning, "server 4 (192.0.2.4:9446) was approved", "systemctl start muster");
+    check(let_in, "servers", Notice, "server 4 (192.0.2.4:9446) was approved", "systemctl start muster");
 }
 
 #[test]
 fn loss_of_quorum_is_listed_before_other_problems() {
     let cut_off = |fleet: &mut Fleet| fleet.status.as_mut().unwrap().stale = true;
-    check(cut_off, "quorum", Problem, "the servers have no quorum", "muster storage force-new-cluster");
+    check(cut_off, "quorum", Broken, "the servers have no quorum", "muster storage force-new-cluster");
     let all_off = |fleet: &mut Fleet| {
         fleet.status = None;
         (0..3).for_each(|at| fail_probe(fleet, at, Connection::Refused));
     };
-    check(all_off, "servers", Problem, "no server answers", "systemctl start");
+    check(all_off, "servers", Broken, "no server answers", "systemctl start");
     let each = found(all_off);
     assert!(each.len() == 4 && each[1].what.starts_with("https://192.0.2.1:9445: the host is up, but nothing"));
 }
@@ -184,15 +187,21 @@ fn loss_of_quorum_is_listed_before_other_problems() {
 #[test]
 fn version_and_clock_skew_produce_warnings() {
     let upgraded = |fleet: &mut Fleet| servers(fleet)[0].version = "9.0.0".into();
-    check(upgraded, "versions", Warning, "servers run different versions: ", "the leader last");
+    check(upgraded, "versions", Notice, "servers run different versions: ", "the leader last");
     let old = |fleet: &mut Fleet| servers(fleet).iter_mut().for_each(|server| server.version = "9.0.0".into());
-    check(old, "versions", Warning, "this binary is version ", "install the servers' version");
+    check(old, "versions", Notice, "this binary is version ", "install the servers' version");
     let agent = |fleet: &mut Fleet| {
         fleet.nodes = vec![Node { name: "w1".into(), agent_version: "0.0.1".into(), ..Node::default() }];
     };
-    check(agent, "versions", Warning, "agents with a different version than the servers: w1", "muster agent upgrade");
+    check(agent, "versions", Notice, "agents with a different version than the servers: w1", "muster agent upgrade");
     let late = |fleet: &mut Fleet| fleet.now = Timestamp::from_second(noon().as_second() - 3600).unwrap();
-    check(late, "clock", Warning, "this machine's clock is 60m behind the fleet's time", "timedatectl set-ntp true");
+    check(
+        late,
+        "your clock",
+        Notice,
+        "this machine's clock is 60m behind the fleet's time",
+        "timedatectl set-ntp true",
+    );
 }
 
 #[test]
@@ -208,22 +217,22 @@ fn expiring_certificates_are_reported_in_advance() {
     };
     let (soon, expired) =
         (of_prod(condition::Status::True, "CAExpiresSoon"), of_prod(condition::Status::False, "CAExpired"));
-    check(soon, "certificates", Warning, "a CA of prod is going to expire", "muster cluster rotate-ca");
-    check(expired, "certificates", Problem, "a CA of prod has expired", "muster cluster rotate-ca");
-    check(ca("fleet/root", 90), "certificates", Problem, "fleet/root expires in 90d", "muster ca rotate");
+    check(soon, "certificates", Notice, "a CA of prod is going to expire", "muster cluster rotate-ca");
+    check(expired, "certificates", Broken, "a CA of prod has expired", "muster cluster rotate-ca");
+    check(ca("fleet/root", 90), "certificates", Broken, "fleet/root expires in 90d", "muster ca rotate");
     assert_eq!(found(of_prod(condition::Status::True, "Valid")), []);
     let own = |fleet: &mut Fleet| {
         fleet.user.certificate_end = Some(Timestamp::from_second(in_days(9).unwrap().seconds).unwrap());
         fleet.user.key_is_open = true;
         fleet.user.key = "/k".into();
     };
-    check(own, "context", Warning, "your certificate expires in 9d", "muster user renew");
-    assert_eq!(found(own)[1].fix, "chmod 600 /k");
+    check(own, "context", Notice, "your certificate expires in 9d", "muster user renew");
+    assert_eq!(found(own)[1].fix_line(), "chmod 600 /k");
     let given = ClusterCredentials { not_after: in_days(9), ..ClusterCredentials::default() };
     let cluster = |fleet: &mut Fleet| {
         fleet.clusters = vec![Cluster { id: "c1".into(), credentials: Some(given), ..Cluster::default() }];
     };
-    check(cluster, "certificates", Warning, "Muster's client certificate for c1 expires in 9d", "--kubeconfig FILE");
+    check(cluster, "certificates", Notice, "Muster's client certificate for c1 expires in 9d", "--kubeconfig FILE");
 }
 
 #[test]
@@ -239,14 +248,14 @@ fn unreachable_api_endpoint_causes_a_warning_once_the_cluster_is_initialized() {
     check(
         unknown,
         "clusters",
-        Warning,
+        Notice,
         &format!("{name} does not resolve here: no such name"),
         "DNS record for k8s.prod",
     );
     let own = endpoint(false, Connection::Refused, "127.0.1.1");
-    check(own, "clusters", Warning, &format!("{name} resolves to loopback"), "DNS record");
+    check(own, "clusters", Notice, &format!("{name} resolves to loopback"), "DNS record");
     let silent = endpoint(true, Connection::NoAnswer, "192.0.2.7");
-    check(silent, "clusters", Warning, &format!("{name} does not answer here at 192.0.2.7"), "load balancer");
+    check(silent, "clusters", Notice, &format!("{name} does not answer here at 192.0.2.7"), "load balancer");
     assert_eq!(found(endpoint(false, Connection::NoAnswer, "192.0.2.7")), [], "nobody is there yet");
 }
 
@@ -261,7 +270,7 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
     };
     let access =
         cluster(|it| it.conditions = vec![mk_condition("APIAccess", condition::Status::False, "Unreachable", &[])]);
-    check(access, "clusters", Problem, "the leader can't use the API of c1", "agent is connected");
+    check(access, "clusters", Broken, "the leader can't use the API of c1", "agent is connected");
     let etcd = cluster(|cluster| {
         let member = EtcdMember { id: "8e9e".into(), name: "cp-1".into(), ..EtcdMember::default() };
         cluster.etcd = Some(Etcd { members: vec![member], ..Etcd::default() });
@@ -270,8 +279,8 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
     let skipped = cluster(|cluster| {
         cluster.conditions = vec![mk_condition("EtcdQuorum", condition::Status::Unknown, "Unreachable", &[])];
     });
-    check(skipped, "clusters", Problem, "the health of c1 is unknown", "reach the control planes");
-    check(etcd, "clusters", Problem, "member cp-1 of the etcd of c1 does not answer", "muster etcd remove c1 8e9e");
+    check(skipped, "clusters", Broken, "the health of c1 is unknown", "reach the control planes");
+    check(etcd, "clusters", Broken, "member cp-1 of the etcd of c1 does not answer", "muster etcd remove c1 8e9e");
     let node = |phase: &str| Node {
         name: "w1".into(),
         phase: Phase::from_str_name(phase).unwrap().into(),
@@ -286,12 +295,12 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
     let unfit = Node { health_problem: node::HealthProblem::PreflightFailing.into(), ..node("Preflight") };
     let stuck = Node { phase_since: in_days(-1), ..node("WaitingForToken") };
     for (node, severity, what, fix) in [
-        (node("Failed"), Problem, "w1 has failed to join", "muster describe node w1"),
-        (node("Locked"), Problem, "w1 is locked", "muster node unlock w1"),
-        (stuck, Problem, "w1 makes no progress for 24h", "muster describe node w1"),
-        (pending, Warning, "w1 waits for approval", "muster node approve n1"),
-        (unfit, Problem, "w1 fails preflight checks", "muster-agent preflight"),
-        (disconnected, Problem, "w1 is disconnected for 2d", "systemctl restart muster-agent"),
+        (node("Failed"), Broken, "w1 has failed to join", "muster describe node w1"),
+        (node("Locked"), Broken, "w1 is locked", "muster node unlock w1"),
+        (stuck, Broken, "w1 makes no progress for 24h", "muster describe node w1"),
+        (pending, Severity::Decide, "w1 waits for approval", "muster node approve n1"),
+        (unfit, Broken, "w1 fails preflight checks", "muster-agent preflight"),
+        (disconnected, Broken, "w1 is disconnected for 2d", "systemctl restart muster-agent"),
     ] {
         check(|fleet| fleet.nodes = vec![node], "machines", severity, what, fix);
     }
@@ -314,7 +323,7 @@ fn missing_recent_backup_produces_warning() {
     check(
         with(vec![event("FleetCreated", -40)]),
         "backups",
-        Warning,
+        Notice,
         "no backup was made in the last 30 days",
         "muster backup",
     );
@@ -327,7 +336,7 @@ fn report_shows_the_cause_and_the_fix_of_each_problem() {
     let mut diagnosis = Diagnosis {
         this_host: HostRole::NewServer,
         sentence: String::new(),
-        findings: vec![Finding::problem("disk", "full\u{1b}[2J", "it ends", "make room")],
+        problems: vec![broken("disk", "full\u{1b}[2J", "it ends", fix!["make room"])],
         completed_checks: vec!["disk", "clock"],
         skipped_checks: vec![SkippedCheck { about: "fleet", why: "no context".into() }],
     };
@@ -336,7 +345,7 @@ fn report_shows_the_cause_and_the_fix_of_each_problem() {
         "This host: a server before its first start.\n\nPROBLEM  disk: full\\u{1b}[2J\n   why:  it ends\n   fix:  \
          make room\n\nProblems: 1. Warnings: 0.\nChecked: disk, clock.\nNot checked: fleet: no context"
     );
-    diagnosis.findings.clear();
+    diagnosis.problems.clear();
     assert!(diagnosis.render().contains("\n\nNo problems found.\n"));
 }
 
@@ -349,9 +358,9 @@ fn missing_client_config_is_not_a_problem_on_a_server_that_has_never_started() {
         diagnosis
     };
     let of_server = diagnose(HostRole::NewServer, false);
-    assert_eq!((of_server.findings.len(), of_server.skipped_checks.len()), (0, 1));
+    assert_eq!((of_server.problems.len(), of_server.skipped_checks.len()), (0, 1));
     for wrong in [diagnose(HostRole::User, false), diagnose(HostRole::RunningServer, true)] {
-        assert_eq!((wrong.has_problem(), wrong.findings[0].fix.as_str()), (true, "copy it"));
+        assert_eq!((wrong.has_problem(), wrong.problems[0].fix_line().as_str()), (true, "copy it"));
     }
 }
 
@@ -371,8 +380,8 @@ async fn unusable_client_credentials_are_not_reported_as_a_server_failure() {
     for (now, what) in [(noon(), "cannot read the client key: "), (in_two_years, "the client certificate expired")] {
         let measured = probe_all(&HostInspection::NoServer, &globals, &Environment::default(), now).await;
         let diagnosis = Diagnosis::from_measurements(&HostInspection::NoServer, &measured);
-        let [finding] = diagnosis.findings.as_slice() else { panic!("{:?}", diagnosis.findings) };
-        assert!(finding.about == "context" && finding.what.starts_with(what), "{finding:?}");
+        let [finding] = diagnosis.problems.as_slice() else { panic!("{:?}", diagnosis.problems) };
+        assert!(topic(finding) == "context" && finding.what.starts_with(what), "{finding:?}");
         assert!(!diagnosis.completed_checks.contains(&"servers"), "{:?}", diagnosis.completed_checks);
     }
 }

@@ -73,9 +73,10 @@ pub(crate) async fn run(
 /// Returns the findings that a user should know before `node` or its kubelet restarts.
 pub fn warnings(node: &Node) -> impl Iterator<Item = String> {
     let findings = node.preflight.iter().flat_map(|report| &report.findings);
-    findings
-        .filter(|it| it.check != muster_model::maintenance::drain::REBOOT_REQUIRED)
-        .map(|it| it.plan_warning(&node.name))
+    let findings = findings.filter(|it| it.check != muster_model::maintenance::drain::REBOOT_REQUIRED);
+    muster_health::check_warnings(findings.map(|it| (node.name.clone(), it.clone())))
+        .into_iter()
+        .map(|it| it.to_string())
 }
 
 /// Checks whether `action` includes `node` when it is requested for a whole pool.

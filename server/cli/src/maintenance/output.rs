@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use muster_model::Role;
 use muster_proto::admin::v1::{Cluster, Node, Rollout, RolloutPlan};
+use muster_proto::fix_sentence;
 
 use crate::console::{format_timestamp, plain, plain_lines, span};
 use crate::show;
@@ -150,10 +151,10 @@ pub(crate) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
         .below("Rollout", maintenance.rollout.as_ref().map(rollout_summary).unwrap_or_default())
         .below("Cordoned", maintenance.cordoned.to_string());
     for pause in maintenance.safety_pauses {
-        fields.below("Paused by Muster", pause.message).below("Fix", pause.next);
+        fields.below("Paused by Muster", pause.message).below("Fix", fix_sentence(&pause.fix));
     }
     for wait in maintenance.waits {
         fields.below("Now", wait);
     }
-    fields.below("Fix", maintenance.next);
+    fields.below("Fix", fix_sentence(&maintenance.stopped.unwrap_or_default().fix));
 }

@@ -64,7 +64,7 @@ pub(crate) fn check_blockers(plan: &RolloutPlan) -> Result<(), Failure> {
     if plan.blockers.is_empty() {
         return Ok(());
     }
-    let reasons: String = plan.blockers.iter().map(|why| format!("\n  {}", plain(why))).collect();
+    let reasons: String = plan.blockers.iter().map(|why| format!("\n  {}", plain(&why.to_string()))).collect();
     let keep = match plan.keep.as_str() {
         "" => String::new(),
         keep => format!("\nTo keep the local changes, add these lines to the cluster file:\n{}", plain_lines(keep)),

@@ -115,7 +115,7 @@ async fn remove(
     } else {
         console.info(&format!("Plan:\n{steps}"))
     }
-    plan.warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
+    plan.warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(&warning.to_string()))));
     if args.dry_run {
         return Ok(Exit::Done);
     }

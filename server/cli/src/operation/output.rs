@@ -9,9 +9,14 @@ use crate::show::{Columns, Fields};
 
 const COLUMNS: Columns = Columns { all: "ID CLUSTER KIND NODES STATE AGE REQUESTER MESSAGE", narrow: 7 };
 
+/// Returns why the operation cannot continue, or an empty string if it can.
+fn why_stopped(operation: &Operation) -> String {
+    operation.stopped.as_ref().map(|problem| problem.summary()).unwrap_or_default()
+}
+
 /// Returns `Running`, `Stopped` or the operation's outcome.
 pub fn state(operation: &Operation) -> &'static str {
-    match (operation.done, operation.stopped.is_empty()) {
+    match (operation.done, operation.stopped.is_none()) {
         (true, _) => operation.outcome().as_str_name(),
         (false, true) => "Running",
         (false, false) => "Stopped",
@@ -45,19 +50,20 @@ impl Item for Operation {
         let mut table = COLUMNS.table(wide);
         for it in items {
             let nodes = node_progress(it);
-            let message = [&it.message, &it.stopped, &it.stage].into_iter().find(|text| !text.is_empty());
+            let stopped = why_stopped(it);
+            let message = [&it.message, &stopped, &it.stage].into_iter().find(|text| !text.is_empty());
             let (id, cluster, kind, age) =
                 (it.id.clone(), it.cluster.clone(), it.r#type.clone(), age(it.created.as_ref(), now));
             let cells =
                 [id, cluster, kind, nodes, state(it).into(), age, requester(it), message.cloned().unwrap_or_default()];
-            let is_bad = it.outcome() == Outcome::Failed || !it.stopped.is_empty();
+            let is_bad = it.outcome() == Outcome::Failed || it.stopped.is_some();
             table.row(COLUMNS.cut(wide, cells)).highlight("STATE", is_bad.then_some(CellColour::Bad));
         }
         table
     }
 
     fn next(&self) -> &str {
-        &self.next
+        self.stopped.iter().flat_map(|it| &it.fix).flat_map(|step| &step.commands).next().map_or("", String::as_str)
     }
 }
 
@@ -71,7 +77,7 @@ pub(super) fn fields(operation: &Operation) -> Fields {
         fields.add("Ended", format_timestamp(operation.ended.as_ref())).add("Outcome", &operation.message);
     } else {
         fields.add("Stage", &operation.stage).add("Retries", operation.retries.to_string());
-        fields.add("Stopped", &operation.stopped);
+        fields.add("Stopped", why_stopped(operation));
     }
     operation.waits.iter().for_each(|wait| _ = fields.add("Now", wait));
     let mut table = Table::new(["NODE", "OUTCOME", "MESSAGE"]);

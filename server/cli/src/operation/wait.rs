@@ -60,7 +60,7 @@ pub(crate) async fn watch(id: &str, session: &Session, console: &mut Console) ->
     let (mut last, mut stopped_since) = (Operation::default(), None::<Instant>);
     let each = |now: Operation, console: &mut Console| {
         print_changes(&last, &now, console)?;
-        stopped_since = (!now.stopped.is_empty()).then(|| stopped_since.unwrap_or_else(Instant::now));
+        stopped_since = now.stopped.is_some().then(|| stopped_since.unwrap_or_else(Instant::now));
         let ends =
             now.done || stopped_since.is_some_and(|since| !now.transient || since.elapsed() >= TRANSIENT_TIMEOUT);
         last = now;
@@ -78,10 +78,10 @@ pub(crate) fn require_success(last: Operation) -> Result<Operation, Failure> {
     let describe = format!("muster operation describe {}", last.id);
     let (message, next) = match (last.done, last.outcome()) {
         (true, Outcome::Succeeded) => return Ok(last),
-        (true, _) => (&last.message, &describe),
-        (false, _) => (&last.stopped, &last.next),
+        (true, _) => (last.message, describe),
+        (false, _) => last.stopped.map(|it| (it.summary(), muster_proto::fix_sentence(&it.fix))).unwrap_or_default(),
     };
-    Err(Failure::new(Exit::Failed, plain(message)).with_next(plain(next)))
+    Err(Failure::new(Exit::Failed, plain(&message)).with_next(plain(&next)))
 }
 
 fn print_changes(before: &Operation, now: &Operation, console: &mut Console) -> Result<(), Failure> {

@@ -10,7 +10,6 @@ use muster_cli::console::plain;
 use muster_cli::maintenance::rollout;
 use muster_cli::operation::{node_progress, requester, state};
 use muster_cli::show;
-use muster_cli::verdict::{Kind, Problem};
 use muster_proto::admin::v1::{Node, Operation, Rollout, node_maintenance::Step, operation::Outcome};
 use serde::Deserialize;
 
@@ -54,7 +53,7 @@ pub(super) async fn list(it: PageRequest, Query(OperationQuery { cluster }): Que
     let view = &it.view();
     let all = view.operations.iter().rev().filter(|it| cluster.is_empty() || it.cluster == cluster);
     let (ended, mut open): (Vec<_>, Vec<_>) = all.partition(|it| it.done);
-    open.sort_by_key(|it| it.stopped.is_empty());
+    open.sort_by_key(|it| it.stopped.is_none());
     let content = html! {
         div.title { h1 { "Operations" } div.actions { a.button href="/time" { "Timeline of all machines" } } }
         form.row #search { (parts::cluster_filter(view, &cluster)) button.scriptless { "Show" } }
@@ -120,7 +119,7 @@ fn outcome_category(outcome: Outcome) -> StatusCategory {
 }
 
 fn category(it: &Operation) -> StatusCategory {
-    if it.stopped.is_empty() { outcome_category(it.outcome()) } else { StatusCategory::Bad }
+    if it.stopped.is_none() { outcome_category(it.outcome()) } else { StatusCategory::Bad }
 }
 
 fn badge(it: &Operation) -> Markup {
@@ -136,7 +135,7 @@ fn period(it: &Operation) -> RangeInclusive<u64> {
 fn actions(view: &View<'_>, it: &Operation) -> Markup {
     html! {
         div.actions {
-            @if !it.stopped.is_empty() && view.may(Role::Approver) {
+            @if it.stopped.is_some() && view.may(Role::Approver) {
                 div #{ "do-retry-" (it.id) } {
                     (parts::action(&view.page_request.current_path, "Retry", &it.id, &html! { button.main { "Retry" } }))
                 }
@@ -183,10 +182,10 @@ fn progress(view: &View<'_>, it: &Operation) -> Markup {
             @if let Some(it) = rollout.filter(|it| show::is_upgrade(it)) { " · " (plain(&it.from)) " to " (plain(&it.to)) }
             " · started " (parts::ago(it.created.as_ref())) " by " (plain(&requester(it)))
         }
-        @if !it.stopped.is_empty() {
+        @if let Some(problem) = &it.stopped {
             div.card.problem.bad {
-                p { (parts::prose(&it.stopped)) }
-                (problems::fix(&Problem::new(Kind::MaintenanceStopped, "", "", "", &it.next).fix))
+                p { (parts::prose(&problem.summary())) }
+                (problems::fix(&problem.fix))
             }
         }
         @if it.done { p { (parts::prose(&it.message)) } }

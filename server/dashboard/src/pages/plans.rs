@@ -85,9 +85,9 @@ fn page(view: &View<'_>, (title, cluster): (&str, &str), fields: &Markup, plan: 
     layout::page(Section::Clusters, title, view, &content).into_response()
 }
 
-fn warnings(all: &[String]) -> Markup {
+fn warnings(all: &[impl ToString]) -> Markup {
     html! {
-        @for warning in all.iter().take(LISTED_MAX) { p.notice.warning { strong { "Warning: " } (parts::prose(warning)) } }
+        @for warning in all.iter().take(LISTED_MAX) { p.notice.warning { strong { "Warning: " } (parts::prose(&warning.to_string())) } }
         @if all.len() > LISTED_MAX { p.ask { "And " (all.len() - LISTED_MAX) " more warnings." } }
     }
 }
@@ -159,7 +159,7 @@ fn upgrade_plan(view: &View<'_>, plan: &RolloutPlan, digest: &str) -> Markup {
     };
     html! {
         h2 { "Plan" }
-        @for blocker in &plan.blockers { p.lost { strong { "Blocked: " } (parts::prose(blocker)) } }
+        @for blocker in &plan.blockers { p.lost { strong { "Blocked: " } (parts::prose(&blocker.to_string())) } }
         @if !plan.keep.is_empty() {
             p { "To keep the local changes, add these lines to the cluster file:" }
             pre.card { (plain_lines(&plan.keep)) }

@@ -4,6 +4,7 @@ use muster_proto::admin::v1::{
     CertificateExpiry, ClusterMaintenance, Condition, Etcd, EtcdMember, EtcdSnapshot, EtcdSnapshots, NodeMaintenance,
     Operation, SafetyPause, condition::Status, maintain_nodes_request::Action as Maintain, node_maintenance::Step,
 };
+use muster_proto::admin::v1::{Problem, problem::Kind};
 
 use super::*;
 use crate::actions::Action;
@@ -48,11 +49,11 @@ async fn cluster_page_shows_the_observed_cluster_state_with_html_escaped() {
     let fleet = pages.get("/").await.2;
     assert!(fleet.contains(r#"<a href="/cluster/prod">prod</a>"#) && fleet.contains("DNSReady=False"), "{fleet}");
     let (status, _, text) = pages.get("/cluster/prod").await;
-    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 16, "{text}");
+    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 18, "{text}");
     for part in ["&lt;b&gt;none", "kube-dns", "v1.36.7", "no answer", "unhealthy", "3.6.5", "etcd/ca.crt", "2.00 KiB"] {
         assert!(text.contains(part), "{part}: {text}");
     }
-    let (open, _) = text.split_once("15 of 16 conditions are healthy").unwrap();
+    let (open, _) = text.split_once("17 of 18 conditions are healthy").unwrap();
     assert_eq!(open.matches(r#"id="condition-"#).count(), 1, "{open}");
     assert_eq!(open.split("<details").next().unwrap().matches(">Copy<").count(), 1, "{open}");
     assert_eq!(pages.get("/cluster/other").await.0, 404);
@@ -115,7 +116,8 @@ async fn maintenance_forms_reject_unsupported_operations_and_cross_origin_reques
 async fn stopped_operation_shows_what_it_waits_for_and_the_buttons_of_the_role() {
     for (role, offered) in [(Role::Viewer, ""), (Role::Approver, "Retry"), (Role::Admin, "Retry Cancel")] {
         let (pages, _) = mk_seen_by(role);
-        let (stopped, waits) = ("<b>no space".into(), vec!["<b>budget db".into()]);
+        let (stopped, waits) =
+            (Some(Problem::of(Kind::MaintenanceStopped, "<b>no space")), vec!["<b>budget db".into()]);
         let open = Operation { id: "op-2".into(), r#type: "reboot".into(), stopped, waits, ..Operation::default() };
         pages.fleet_cache.change(|records| {
             records.operations = vec![Operation { id: "op-1".into(), done: true, ..Operation::default() }, open];

@@ -5,6 +5,7 @@ use muster_proto::admin::v1::{
     ControlPlaneCertificates, Etcd, EtcdMember, NodeMaintenance, control_plane_certificates::Renewal,
     node_maintenance::Step,
 };
+use muster_proto::fix;
 
 use super::*;
 
@@ -99,7 +100,7 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("SchedulerReady", "NotRunning", "scheduler of prod is not running on w1", "muster logs w1 --unit kube-"),
         ("NodeResourcesAvailable", "DiskPressure", "short of resources on w1", "df -h"),
         ("NodeResourcesAvailable", "MemoryPressure", "short of resources on w1", "--sort -rss"),
-        ("DNSReady", "NoEndpoints", "no ready endpoints", "k8s-app=kube-dns"),
+        ("DNSReady", "NoEndpoints", "no ready endpoints", "k8s-app in (kube-dns,coredns)"),
         ("SnapshotRecent", "Failing", "no etcd snapshot", "snapshot take prod"),
     ] {
         let condition =
@@ -148,7 +149,7 @@ fn open_removal_of_an_encryption_key_is_a_notice() {
 fn changed_etcd_data_its_pause_and_its_effects_are_reported_as_one_problem() {
     use muster_proto::admin::v1::{ClusterMaintenance, SafetyPause};
     let mut fleet = mk_fleet(1, &[failed("EtcdDataIntact", "OtherData", &[]), failed("DNSReady", "NoEndpoints", &[])]);
-    let pause = SafetyPause { reason: "DataChanged".into(), message: String::new(), next: "restore it".into() };
+    let pause = SafetyPause { reason: "DataChanged".into(), message: String::new(), fix: fix!["restore it"] };
     fleet.cluster.maintenance =
         Some(ClusterMaintenance { safety_pauses: vec![pause], ..ClusterMaintenance::default() });
     let problem = fleet.only();
@@ -356,7 +357,7 @@ fn stopped_etcd_pod_is_not_reported_separately_if_the_loss_of_etcd_quorum_is_rep
 #[test]
 fn blocked_certificate_renewal_is_reported_as_needing_no_action_yet() {
     let mut fleet = mk_fleet(1, &[mk_condition("CertificatesValid", True, "RenewalHeld", &["w0"])]);
-    let plane = ControlPlaneCertificates { node_name: "w0".into(), next: "resume it".into(), ..Default::default() };
+    let plane = ControlPlaneCertificates { node_name: "w0".into(), fix: fix!["resume it"], ..Default::default() };
     fleet.cluster.control_plane_certificates = vec![plane];
     assert_eq!(fleet.headings(), ["certificates of w0 in prod are not renewed (no action needed yet)"]);
     assert_eq!(fleet.only().fix_line(), "resume it");

@@ -48,7 +48,7 @@ fn every_unhealthy_condition_is_reported() {
             let conditions = mk_conditions(&[mk_condition(kind, status, "Any", &["w0"])]);
             let pause = muster_proto::admin::v1::SafetyPause {
                 reason: "DataChanged".into(),
-                next: "`uptime`".into(),
+                fix: muster_proto::fix!["" => "uptime"],
                 ..Default::default()
             };
             let maintenance =
@@ -100,4 +100,13 @@ fn invented_checks_of_one_cluster_neither_flood_the_status_nor_hide_other_proble
     let invented = (0..1000).map(|number| format!("A{number}")).chain(["ForwardDrop".into()]).collect();
     let problems = evaluate(&[node("a", invented), node("b", vec!["Swap".into()])], &mk_status()).problems;
     assert_eq!((problems.len(), problems[0].check(), problems[32].check()), (33, "ForwardDrop", "Swap"));
+}
+
+#[test]
+fn plan_has_one_warning_for_each_check_with_only_a_known_command() {
+    let finding = |check| Finding::warning(check, "seen", "run `rm -r /`");
+    let all = [("w2", "Swap"), ("w1", "Swap"), ("w1", "Other")].map(|(name, check)| (name.to_owned(), finding(check)));
+    let [other, swap] = &crate::check_warnings(all)[..] else { panic!("expected 2 warnings") };
+    assert_eq!(swap.what, "the check Swap fails on w1, w2");
+    assert!(swap.fix[0].commands == ["swapoff -a"] && other.fix[0].commands.is_empty(), "{swap:?} {other:?}");
 }

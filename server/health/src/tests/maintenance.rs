@@ -6,11 +6,15 @@ use muster_proto::admin::v1::{
 
 use super::*;
 
+fn stop(reason: &str) -> Option<Problem> {
+    (!reason.is_empty()).then(|| Problem::of(Kind::MaintenanceStopped, "").because(reason))
+}
+
 #[test]
 fn upgrade_needs_attention_when_it_has_stopped_or_has_stalled_for_30_minutes() {
     let summarize = |stopped: &str, moved_s| {
         let (rollout, moved) = (Some(Rollout::default()), ago(moved_s));
-        let maintenance = Some(ClusterMaintenance { rollout, moved, stopped: stopped.into(), ..Default::default() });
+        let maintenance = Some(ClusterMaintenance { rollout, moved, stopped: stop(stopped), ..Default::default() });
         let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
         crate::evaluate(&FleetView {
             clusters: vec![&cluster],
@@ -83,7 +87,7 @@ fn stopped_rollout_names_all_failed_nodes() {
     let failed = NodeMaintenance { step: Step::Failed.into(), ..NodeMaintenance::default() };
     pool[..5].iter_mut().for_each(|node| node.maintenance = Some(failed.clone()));
     let rollout = Some(Rollout { generation: 2, ..Rollout::default() });
-    let maintenance = Some(ClusterMaintenance { rollout, stopped: "w0 failed".into(), ..Default::default() });
+    let maintenance = Some(ClusterMaintenance { rollout, stopped: stop("w0 failed"), ..Default::default() });
     let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
     let verdict = crate::evaluate(&FleetView {
         nodes: pool.iter().collect(),

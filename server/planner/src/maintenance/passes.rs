@@ -4,6 +4,7 @@ use muster_state::{disruption::Disruption, maintenance::record::Stage, record::J
 
 /// One job on a set of nodes, followed by a gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Pass {
     /// The nodes that run the job if they need it.
     pub nodes: Nodes,
@@ -51,8 +52,10 @@ pub enum Gate {
 }
 
 impl Pass {
-    /// Creates a pass that runs `job` on `nodes` without draining them.
+    /// Creates a pass that runs `job` on `nodes` without draining them. It does not compile unless the job declares
+    /// how its goal is observed.
     const fn new(nodes: Nodes, job: JobKind) -> Self {
+        assert!(job.effect().is_some(), "the job of a pass needs an effect");
         Self { nodes, job: Some(job), disruption: Disruption::of(job), gate: None, includes_late_nodes: false }
     }
 

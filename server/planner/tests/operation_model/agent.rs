@@ -110,7 +110,8 @@ impl Machine {
         let certificate = CertificateValidity { ends_ms, life_ms: DEFAULT_LIFETIME_MS, ..Default::default() };
         let is_unready = disk.member.is_some() && !(has_quorum && self.has_api_server());
         let expired = disk.kubelet_expired.then(|| Finding::warning(KUBELET_CERTIFICATE, "", ""));
-        let ca_lost = || Finding { check: CA_LOST.into(), message: "admin.conf".into(), fatal: false };
+        let ca_lost =
+            || Finding { check: CA_LOST.into(), message: "admin.conf".into(), fatal: false, ..Finding::default() };
         Preflight {
             api_server_version: disk.api_server_version.clone(),
             generation: control_plane.generation.max(kubelet.generation).max(disk.applied.host_generation),

@@ -11,6 +11,7 @@ use muster_model::{
     },
 };
 use muster_planner::maintenance::Wait;
+use muster_proto::admin::v1::{Problem, problem};
 use muster_state::{
     command::{
         BeginSnapshot, KeyCheck, ObserveEtcdData, ObserveNodes, RecordAutomaticPlan, RecordDrain, RecordHealth,
@@ -212,7 +213,7 @@ impl Model {
         cluster.maintenance = self.cluster().maintenance.clone();
         let mut plan = rollout_plan::plan(&self.world.state, &cluster, request, self.world.now_ms);
         if let KeyCheck::Refused(why) = self.scan(removed) {
-            plan.blockers.push(why);
+            plan.blockers.push(Problem::of(problem::Kind::SettingInvalid, why));
         }
         plan
     }
@@ -223,7 +224,12 @@ impl Model {
         }
         let (cluster, request) = (self.cluster().clone(), StartRollout::automatic(self.cluster()));
         let blockers = match encryption::check_published(&self.world.state, &cluster) {
-            KeyCheck::Cleared(keys) => self.inspect_and_plan(cluster.clone(), &request, &keys).blockers,
+            KeyCheck::Cleared(keys) => self
+                .inspect_and_plan(cluster.clone(), &request, &keys)
+                .blockers
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             KeyCheck::Refused(why) | KeyCheck::Unknown(why) => vec![why],
         };
         self.propose(RecordAutomaticPlan { cluster: cluster.id, revision: cluster.revision, blockers });

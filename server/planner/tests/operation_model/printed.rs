@@ -26,13 +26,8 @@ impl Model {
         lines.extend(cluster.maintenance.iter().flat_map(|it| it.waits.clone()));
         let mut renderer = Renderer::new(state, now_ms);
         for operation in state.open_operations(&self.world.cluster).filter_map(|it| renderer.render(it)) {
-            lines.push(format!(
-                "{}: {} {} {}",
-                operation.id,
-                operation.waits.join("; "),
-                operation.stopped,
-                operation.next
-            ));
+            let stopped = operation.stopped.unwrap_or_default();
+            lines.push(format!("{}: {} {stopped}", operation.id, operation.waits.join("; ")));
         }
         lines.join("\n")
     }

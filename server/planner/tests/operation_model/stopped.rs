@@ -9,7 +9,7 @@ fn newest_operation(model: &Model) -> (String, String) {
     let state = &model.world.state;
     let operation = state.open_operations(&model.world.cluster).last().unwrap();
     let shown = Renderer::new(state, model.world.now_ms).render(operation).unwrap();
-    (shown.stopped, shown.next)
+    shown.stopped.map(|it| (it.summary(), it.fix_line())).unwrap_or_default()
 }
 
 fn failed_reboot(at: usize) -> Vec<Op> {

@@ -447,7 +447,7 @@ impl Model {
         let is_running = request.is_running(&cluster);
         let plan = self.inspect_and_plan(cluster, &request, removed);
         if !plan.blockers.is_empty() {
-            return Err(plan.blockers.join("; "));
+            return Err(muster_server::maintenance::rollout_plan::refusal(&plan.blockers));
         }
         Ok((!plan.unchanged || is_running).then_some(StartRollout { from: plan.from, ..request }))
     }

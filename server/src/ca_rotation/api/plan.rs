@@ -2,6 +2,13 @@
 
 use muster_model::{ca_rotation::SigningKey, claim};
 use muster_proto::admin::v1::{CaRotationPlan, RolloutPlan, rollout_plan::Step};
+use muster_proto::{
+    admin::v1::{
+        Problem,
+        problem::{Kind, Severity},
+    },
+    fix,
+};
 use muster_state::{State, ca_rotation::record::RotationPass, record::Cluster};
 
 use super::Intent;
@@ -26,9 +33,12 @@ const PASSES: [(RotationPass, &str); 4] = [
 ];
 
 /// Returns the blockers that the records show.
-pub(super) fn blockers(state: &State, cluster: &Cluster, intent: &Intent) -> Vec<String> {
+pub(super) fn blockers(state: &State, cluster: &Cluster, intent: &Intent) -> Vec<Problem> {
     let mut all = Vec::from_iter(
-        state.rotation_blockers(cluster, intent.new_keys(), intent.until).iter().map(ToString::to_string),
+        state
+            .rotation_blockers(cluster, intent.new_keys(), intent.until)
+            .iter()
+            .map(|why| Problem::of(Kind::Conflict, why.to_string())),
     );
     let Some(keys) = intent.new_keys() else { return all };
     let members = cluster.etcd.iter().flat_map(|view| &view.members).map(|it| &it.member);
@@ -36,93 +46,130 @@ pub(super) fn blockers(state: &State, cluster: &Cluster, intent: &Intent) -> Vec
         state.control_planes(&cluster.id).filter_map(|node| state.member_of(node)).map(|it| &it.member.id),
     );
     for member in members.filter(|member| !managed.contains(&&member.id)) {
-        all.push(format!(
-            "etcd member {} has no agent: adopt its node, or remove the member",
-            claim::word(&member.name)
-        ));
+        let what = format!("etcd member {} has no agent", claim::word(&member.name));
+        all.push(Problem::of(Kind::NodeUnmanaged, what).with_fix(fix!["adopt its node, or remove the member"]));
     }
     let stale =
         state.newest_snapshot(cluster).filter(|it| !it.content.simulated).map_or(&[][..], |it| &it.content.stale_pki);
     for ca in keys.iter().filter_map(|key| cluster.trusted(*key)).filter(|_| intent.until != RotationPass::Replace) {
         if stale.contains(&ca.name) {
-            all.push(format!(
-                "{} was replaced outside Muster: import the cluster again, or use --compromised",
-                ca.name
-            ));
+            let problem = Problem::of(Kind::StalePki, format!("{} was replaced outside Muster", ca.name));
+            all.push(problem.with_fix(fix!["import the cluster again, or use --compromised"]));
         } else if (1..=state.wall_ms(state.now_ms)).contains(&ca.not_after_ms) {
-            all.push(format!("{} has expired, so there can be no overlap: use --compromised", ca.name));
+            let problem = Problem::of(Kind::Conflict, format!("{} has expired, so there can be no overlap", ca.name));
+            all.push(problem.with_fix(fix!["use --compromised"]));
         }
     }
     all
 }
 
-fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32) -> Vec<String> {
+fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32) -> Vec<Problem> {
     let (replaces, has_ca) = (intent.until == RotationPass::Replace, intent.keys.contains(&SigningKey::Cluster));
-    let omitted = SigningKey::ALL.iter().filter(|key| intent.action.is_none() && !intent.keys.contains(key));
-    let omitted =
-        omitted.filter_map(|key| cluster.why_not_rotatable(*key)).map(|why| format!("{why}; it stays unchanged"));
+    let (name, begins) = (&cluster.spec.name, intent.action.is_none());
+    let omitted = SigningKey::ALL.iter().filter(|key| begins && !intent.keys.contains(key));
+    let omitted = omitted.filter_map(|key| cluster.why_not_rotatable(*key));
+    let mut all = Vec::from_iter(omitted.map(|why| Problem::of(Kind::KeysKept, format!("{why}; it stays unchanged"))));
+    let mut warn =
+        |applies: bool, kind, what: &str, fix| all.extend(applies.then(|| Problem::of(kind, what).with_fix(fix)));
     let outage = format!(
         "OUTAGE: the API is unavailable for about {} s, Nodes are not Ready until their kubelets have restarted, and Pods that use \
          the API fail until they restart; pauses, windows and maxUnavailable do not apply",
         (control_planes + 1) * CONTROL_PLANE_SECONDS
     );
-    let kubeconfigs = format!(
-        "kubeconfigs from the distrusted CA stop working, including copies of admin.conf: run `muster kubeconfig {}` again",
-        cluster.spec.name
+    warn(replaces, Kind::Downtime, &outage, fix![]);
+    warn(
+        !replaces && cluster.pki.rotation.as_ref().is_some_and(|it| it.is_undone),
+        Kind::KeysKept,
+        "this completes an undo: the cluster keeps its ORIGINAL keys, and the new ones are distrusted",
+        fix![],
     );
-    let all = [
-        (replaces, outage.as_str()),
-        (
-            !replaces && cluster.pki.rotation.as_ref().is_some_and(|it| it.is_undone),
-            "this completes an undo: the cluster keeps its ORIGINAL keys, and the new ones are distrusted",
-        ),
-        (replaces, "if a Muster server was compromised, first rotate the fleet's keys (docs/clusters/rotate-ca.md)"),
-        (replaces, "a stolen CA key gives root on every node: only a reinstall removes what an attacker left there"),
-        (!replaces && control_planes == 1, "the API is unavailable while the only control plane restarts in each pass"),
-        (
-            intent.action.is_none(),
-            "join commands are revoked; upgrades, configuration changes and control plane joins wait for the rotation",
-        ),
-        (
-            has_ca && intent.from == RotationPass::Trust && keys::forbids_cross_signing(cluster),
-            "the CA has a path length of 0, so running Pods lose the API in the reissue pass: use --until trust, and restart them first",
-        ),
-        (
-            has_ca && intent.restarts_pods && intent.action.is_none(),
-            "the Pods that mount the cluster CA are restarted: by a rollout if their Deployment can start the new Pod first, \
-             and otherwise by eviction; --no-restart-pods leaves them",
-        ),
-        (has_ca && intent.until.is_final(), &kubeconfigs),
-        (
-            intent.keys.contains(&SigningKey::ServiceAccount) && intent.until.is_final(),
-            "tokens from the distrusted key stop working: those from `kubectl create token`, and those that a Pod reads only once",
-        ),
-    ];
-    omitted.chain(all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned())).collect()
+    warn(
+        replaces,
+        Kind::KeysKept,
+        "if a Muster server was compromised, first rotate the fleet's keys (docs/clusters/rotate-ca.md)",
+        fix![],
+    );
+    warn(
+        replaces,
+        Kind::KeysKept,
+        "a stolen CA key gives root on every node",
+        fix!["only a reinstall removes what an attacker left there"],
+    );
+    warn(
+        !replaces && control_planes == 1,
+        Kind::Downtime,
+        "the API is unavailable while the only control plane restarts in each pass",
+        fix![],
+    );
+    warn(
+        begins,
+        Kind::CredentialsRetired,
+        "join commands are revoked; upgrades, configuration changes and control plane joins wait for the rotation",
+        fix![],
+    );
+    warn(
+        has_ca && intent.from == RotationPass::Trust && keys::forbids_cross_signing(cluster),
+        Kind::Downtime,
+        "the CA has a path length of 0, so running Pods lose the API in the reissue pass",
+        fix!["use --until trust, and restart them first"],
+    );
+    warn(
+        has_ca && intent.restarts_pods && begins,
+        Kind::Downtime,
+        "the Pods that mount the cluster CA are restarted: by a rollout if their Deployment can start the new Pod first, \
+         and otherwise by eviction",
+        fix!["--no-restart-pods leaves them"],
+    );
+    warn(
+        has_ca && intent.until.is_final(),
+        Kind::CredentialsRetired,
+        "kubeconfigs from the distrusted CA stop working, including copies of admin.conf",
+        fix!["to get a new one" => "muster kubeconfig {name}"],
+    );
+    warn(
+        intent.keys.contains(&SigningKey::ServiceAccount) && intent.until.is_final(),
+        Kind::CredentialsRetired,
+        "tokens from the distrusted key stop working: those from `kubectl create token`, and those that a Pod reads only once",
+        fix![],
+    );
+    all
 }
 
-fn describe(remaining: &Remaining) -> impl Iterator<Item = String> {
+fn describe(remaining: &Remaining) -> impl Iterator<Item = Problem> {
     let lists = [
-        (&remaining.nodes.absent, "workers are cut off until their agents have updated them"),
-        (&remaining.nodes.unmanaged, "Nodes have no agent, and must be adopted first or join again"),
-        (&remaining.nodes.excluded, "locked or removed nodes get no keys"),
-        (&remaining.token_secrets, "legacy token Secrets stop working until you clear their data.token"),
-        (&remaining.restartable_pods, "Pods predate the new CA, and can be restarted"),
-        (&remaining.other_pods, "Pods predate the new CA, and you must restart them"),
-        (&remaining.outages.certain, "workloads will be DOWN while their only Pod restarts"),
-        (&remaining.outages.possible, "workloads will be down unless another Node can run their new Pod"),
+        (&remaining.nodes.absent, Kind::NodeUnavailable, "workers are cut off until their agents have updated them"),
+        (
+            &remaining.nodes.unmanaged,
+            Kind::NodeUnmanaged,
+            "Nodes have no agent, and must be adopted first or join again",
+        ),
+        (&remaining.nodes.excluded, Kind::CredentialsRetired, "locked or removed nodes get no keys"),
+        (
+            &remaining.token_secrets,
+            Kind::CredentialsRetired,
+            "legacy token Secrets stop working until you clear their data.token",
+        ),
+        (&remaining.restartable_pods, Kind::CredentialsRetired, "Pods predate the new CA, and can be restarted"),
+        (&remaining.other_pods, Kind::CredentialsRetired, "Pods predate the new CA, and you must restart them"),
+        (&remaining.outages.certain, Kind::Downtime, "workloads will be DOWN while their only Pod restarts"),
+        (
+            &remaining.outages.possible,
+            Kind::Downtime,
+            "workloads will be down unless another Node can run their new Pod",
+        ),
     ];
     lists
         .into_iter()
-        .filter(|(names, _)| !names.is_empty())
-        .map(|(names, what)| format!("these {what}: {}", list_names(names)))
+        .filter(|(names, ..)| !names.is_empty())
+        .map(|(names, kind, what)| Problem::of(kind, format!("these {what}")).because(list_names(names)))
 }
 
 /// Finds what the passes cannot renew, and adds the blockers that only the cluster shows.
 async fn inspect(server: &Server, cluster: &Cluster, intent: &Intent, plan: &mut RolloutPlan) -> Remaining {
     let replaces = intent.until == RotationPass::Replace;
     if intent.action.is_none() && !replaces {
-        plan.blockers.extend(Box::pin(kubernetes::check_start(server, cluster, &intent.keys)).await.err());
+        let checked = Box::pin(kubernetes::check_start(server, cluster, &intent.keys)).await;
+        plan.blockers.extend(checked.err().map(|why| Problem::of(Kind::NodeUnavailable, why)));
     }
     let mut remaining = Remaining::default();
     if !plan.blockers.is_empty() {
@@ -134,13 +181,19 @@ async fn inspect(server: &Server, cluster: &Cluster, intent: &Intent, plan: &mut
     if replaces || (intent.until == RotationPass::Distrust && distrusts_signer) {
         match Box::pin(kubernetes::remaining(server, cluster, &intent.keys, judged_as)).await {
             Ok(found) => remaining = found,
-            Err(why) if replaces => plan.warnings.push(format!("the cluster cannot be inspected: {why}")),
-            Err(why) => plan.blockers.push(format!("the cluster cannot be inspected: {why}")),
+            Err(why) if replaces => {
+                plan.warnings.push(Problem::of(Kind::NotInspected, "the cluster cannot be inspected").because(why))
+            }
+            Err(why) => {
+                plan.blockers.push(Problem::of(Kind::NotInspected, "the cluster cannot be inspected").because(why))
+            }
         }
     } else if intent.action.is_none() && intent.keys.contains(&SigningKey::Cluster) {
         match Box::pin(kubernetes::outages(server, cluster)).await {
             Ok(found) => remaining.outages = found,
-            Err(why) => plan.warnings.push(format!("the workloads cannot be inspected: {why}")),
+            Err(why) => {
+                plan.warnings.push(Problem::of(Kind::NotInspected, "the workloads cannot be inspected").because(why))
+            }
         }
     }
     remaining
@@ -170,6 +223,8 @@ pub(super) async fn build(server: &Server, cluster: &Cluster, intent: &Intent) -
         remaining.outages = Default::default();
     }
     plan.warnings.extend(describe(&remaining));
+    plan.warnings = muster_health::of_plan(&cluster.spec.name, Severity::Notice, plan.warnings);
+    plan.blockers = muster_health::of_plan(&cluster.spec.name, Severity::Broken, plan.blockers);
     CaRotationPlan {
         rollout: Some(plan),
         keys: intent.keys.iter().map(ToString::to_string).collect(),

@@ -9,10 +9,13 @@ use muster_model::condition::{
     ConditionStatus::{False, NotApplicable, True, Unknown},
     NodeCondition,
 };
+use muster_model::{configuration::difference::Difference, drift::Addon};
 use muster_proto::admin::v1::{
     CertificateExpiry, Condition as Wire, ControlPlaneCertificates as Plane, condition::Status,
     control_plane_certificates::Renewal,
 };
+use muster_proto::{Fix, admin::v1::FixStep, fix};
+use muster_state::nodes::claims::Remedy;
 use muster_state::{
     State,
     record::{Cluster, Condition, Node, Origin},
@@ -59,9 +62,50 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
         if condition.status == Unknown && condition.since_ms == 0 {
             condition.since_ms = began_ms;
         }
-        Some(render(kind.into(), condition))
+        Some(Wire { fix: own_fix(state, cluster, *kind, &condition), ..render(kind.into(), condition) })
     };
     ClusterCondition::VARIANTS.iter().filter_map(one).collect()
+}
+
+/// Returns the fix of a condition for which only the records can tell which command works.
+fn own_fix(state: &State, cluster: &Cluster, kind: ClusterCondition, condition: &Condition) -> Fix {
+    match kind {
+        ClusterCondition::CertificatesValid if condition.reason == "StaleKeys" => stale_keys_fix(state, cluster),
+        ClusterCondition::Drifted if condition.nodes.is_empty() => addon_drift_fix(cluster).unwrap_or_default(),
+        _ => Fix::new(),
+    }
+}
+
+fn stale_keys_fix(state: &State, cluster: &Cluster) -> Fix {
+    let (name, claimants) = (&cluster.spec.name, state.key_claimants(cluster).join(" "));
+    let mut steps = fix!["restore a newer backup of the fleet"];
+    let remedy = state.remedy_for_stale_keys(cluster);
+    if remedy == Remedy::RestoreCluster {
+        steps.extend(fix![
+            "or reconnect and approve the control planes. If they are lost, replace all keys with"
+                => "muster cluster restore {name}"
+        ]);
+    } else {
+        let when =
+            if remedy == Remedy::AwaitRestore { "wait for the cluster's restore. If the claims remain, " } else { "" };
+        let resume = cluster.may_be_outdated().then(|| format!("muster cluster resume {name}"));
+        let commands = resume.into_iter().chain([format!("muster cluster rotate-ca {name} --compromised")]).collect();
+        steps.push(FixStep { text: format!("or {when}replace all keys with"), commands });
+    }
+    steps.extend(fix!["if a claim is false, withdraw it with" => "muster node lock {claimants}"]);
+    steps
+}
+
+/// Returns the fix if the first difference is in kube-proxy or CoreDNS. It must not install the other of the two.
+fn addon_drift_fix(cluster: &Cluster) -> Option<Fix> {
+    let first = cluster.configuration.config_map_drift.first()?;
+    let is_changed = |addon: &Addon| Difference::of_addon(*addon, "").component == first.component;
+    let (addon, name) = ([Addon::Proxy, Addon::Dns].into_iter().find(is_changed)?.name(), &cluster.spec.name);
+    Some(fix![
+        "to see the local changes" => "muster cluster describe {name}";
+        "to keep them, declare them in an add-on (docs/clusters/add-ons.md); to discard them, on a control plane"
+            => "kubeadm upgrade node phase addon {addon}";
+    ])
 }
 
 /// Renders the conditions of a node that runs `generation`. Returns none until it has joined.
@@ -90,6 +134,7 @@ fn render(kind: &str, condition: Condition) -> Wire {
         message: condition.message,
         last_transition_time: timestamp(condition.since_ms),
         nodes: condition.nodes.into_iter().collect(),
+        fix: Fix::new(),
     }
 }
 
@@ -105,10 +150,8 @@ fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Conditi
     }
     let expiry = certificate_expiry(state, cluster, now_ms);
     // A worker's claim must not hide an expiry.
-    let stale = match &expiry {
-        Some(condition) if condition.status == False => state.why_keys_are_stale(cluster),
-        Some(_) | None => state.why_keys_may_be_stale(cluster),
-    };
+    let is_hidden = expiry.as_ref().is_some_and(|it| it.status == False) && state.why_keys_are_stale(cluster).is_none();
+    let stale = state.describe_key_claims(cluster).filter(|_| !is_hidden);
     stale.map(|why| Condition::new(False, "StaleKeys", why.to_string())).or(expiry)
 }
 

@@ -283,6 +283,7 @@ fn destination(member: &Member, seeds: &[Destination]) -> Option<Destination> {
     let plane = plane.or_else(|| planes().find(|seed| seed.direct.iter().any(|it| direct.contains(it))));
     let node_name = plane.map_or_else(|| muster_model::claim::word(&member.name), |it| it.node_name.clone());
     (!member.client_ur_ls.is_empty()).then(|| Destination {
+        certificate_name: None,
         node_name,
         direct,
         tunnel: plane.and_then(|it| it.tunnel.clone()),

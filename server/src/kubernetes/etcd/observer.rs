@@ -31,6 +31,8 @@ use crate::{
 const CLIENT_PORT: u16 = 2379;
 /// The maximum number of destinations to query for the initial member list.
 const SEEDS_MAX: usize = 16;
+/// The name that kubeadm puts into the serving certificate of every member.
+const MEMBER_NAME: &str = "localhost";
 /// The timeout for an agent's etcd report. The agent's own timeout is 8 seconds.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -207,7 +209,7 @@ fn new_client(server: &Server, cluster: &Cluster) -> anyhow::Result<Client> {
 
 fn member_on(cluster: &Cluster, node: &Node) -> Destination {
     // kubeadm puts localhost into every member's certificate.
-    Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, "localhost")
+    Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, MEMBER_NAME)
 }
 
 /// Requests the status of the member on `node` over a new connection, with the etcd CA of `cluster`. Returns
@@ -242,10 +244,13 @@ fn seeds(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let mut seeds: Vec<Destination> = state.joined_control_planes(&cluster.id).map(on_node).collect();
     let urls = cluster.etcd.iter().flat_map(|view| &view.members).flat_map(|watched| &watched.member.peer_urls);
     let named = cluster.credentials.iter().map(|credentials| credentials.server.as_str()).chain([cluster.endpoint()]);
-    for Target { host, .. } in urls.filter_map(|url| client::target(url)).chain(named.filter_map(Target::parse)) {
+    let of_members = urls.filter_map(|url| client::target(url)).map(|target| (target, None));
+    // No member's certificate has the endpoint's name or address.
+    let of_api = named.filter_map(Target::parse).map(|target| (target, Some(MEMBER_NAME)));
+    for (Target { host, .. }, certificate_name) in of_members.chain(of_api) {
         let target = Target { host, port: CLIENT_PORT };
         if !seeds.iter().any(|seed| seed.direct.contains(&target)) {
-            seeds.push(Destination::at(target));
+            seeds.push(Destination { certificate_name, ..Destination::at(target) });
         }
     }
     seeds.truncate(SEEDS_MAX);

@@ -47,6 +47,15 @@ pub(super) struct ApiServers {
     /// Whether any probe has had a conclusive result for the control plane endpoint. From then on,
     /// failing to reach the endpoint marks it as unhealthy.
     had_endpoint: bool,
+    /// The API servers that were ready in the last round.
+    pub(super) ready: Vec<ReadyServer>,
+}
+
+/// An API server that has passed `/readyz`.
+#[derive(Clone)]
+pub(super) struct ReadyServer {
+    pub(super) node: String,
+    pub(super) client: Client,
 }
 
 /// The result of probing one API server.
@@ -83,6 +92,9 @@ impl ApiServers {
             tokio::join!(join_all(asking), Box::pin(self.probe_endpoint(&access, &cluster, endpoints)));
         let mut probes = Vec::new();
         for (probe, client) in probe_results {
+            let ready = client.as_ref().filter(|_| probe.readiness == Ok(Readiness::Ready));
+            self.ready
+                .extend(ready.map(|(_, client)| ReadyServer { node: probe.node.clone(), client: client.clone() }));
             self.clients.extend(client);
             probes.push(probe);
         }
@@ -92,6 +104,11 @@ impl ApiServers {
             let probe = probe_with_client(&link, ANY_SERVER.to_owned()).await;
             versions.insert(probe.node.clone(), probe.version.clone());
             probes.extend(probes.is_empty().then_some(probe));
+        }
+        if self.ready.is_empty() && cluster.is_connected() {
+            // Without agents, only the endpoint may be reachable.
+            let link = shared.client.lock().clone().filter(|_| reports.is_empty());
+            self.ready.extend(link.map(|client| ReadyServer { node: ANY_SERVER.to_owned(), client }));
         }
         let conditions = [(ApiServersReady, combine_probes(&probes, pods, &reports)), (EndpointReady, endpoint)].into();
         ClusterHealth { conditions, api_server_versions: versions, ..ClusterHealth::default() }
@@ -175,7 +192,7 @@ fn servers(state: &State, cluster: &Cluster, pods: &[StaticPod]) -> Vec<Destinat
                 .and_then(|it| it.parse().ok())
                 .unwrap_or_else(|| api_port(&cluster.spec.kubeadm));
             let direct = pod.address.iter().map(|address| Target { host: address.to_string(), port }).collect();
-            all.push(Destination { node_name: pod.node.clone(), direct, tunnel: None });
+            all.push(Destination { node_name: pod.node.clone(), direct, ..Destination::default() });
         }
     }
     all.truncate(SERVERS_MAX);

@@ -17,7 +17,7 @@ use muster_model::{
         },
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
-    drift::Addon,
+    drift::{Addon, DNS_NAMES},
     maintenance::gates::Lease,
 };
 use muster_state::{
@@ -136,7 +136,7 @@ impl Components {
         let client = shared.client.lock().clone();
         let read = async { timeout(TIMEOUT, Box::pin(self.read(shared, client.as_ref()?))).await.ok() };
         let Some((leases, dns)) = read.await else {
-            let unknown = Condition::new(Unknown, "APIUnavailable", "the cluster's API is not available");
+            let unknown = super::api_unavailable();
             return [ControllerManagerReady, SchedulerReady, NodesReady, NodeResourcesAvailable, DnsReady]
                 .map(|kind| (kind, unknown.clone()))
                 .into();
@@ -170,7 +170,7 @@ impl Components {
         let (manager, scheduler, dns, pods) = tokio::join!(
             get::<coordination::Lease>(client, &manager),
             get::<coordination::Lease>(client, &scheduler),
-            endpoint_slices(client, "kube-system", "kube-dns"),
+            dns_slices(client),
             list::<Pod>(client, STATIC_PODS),
         );
         if let Ok(pods) = pods {
@@ -276,7 +276,7 @@ pub(crate) async fn read_leases(client: &Client) -> Result<BTreeMap<ClusterCondi
     Ok(leases)
 }
 
-fn unreadable(error: &LinkError) -> Condition {
+pub(super) fn unreadable(error: &LinkError) -> Condition {
     let reason = if error.is_forbidden() { "Forbidden" } else { "APIUnavailable" };
     Condition::new(Unknown, reason, error.to_link().1)
 }
@@ -324,21 +324,34 @@ fn resources_condition(nodes: &Nodes) -> Condition {
     caused_by(first.into(), &found.into_iter().map(describe).collect::<Vec<_>>())
 }
 
+/// Lists the EndpointSlices of the first DNS Service that has any.
+async fn dns_slices(client: &Client) -> Result<Vec<EndpointSlice>, LinkError> {
+    for name in DNS_NAMES {
+        let slices = endpoint_slices(client, "kube-system", name).await?;
+        if !slices.is_empty() {
+            return Ok(slices);
+        }
+    }
+    Ok(Vec::new())
+}
+
 fn dns_condition(cluster: &Cluster, known: Option<&Condition>, slices: &[EndpointSlice]) -> Condition {
     let endpoints = || slices.iter().flat_map(|slice| &slice.endpoints);
+    let service = slices.first().and_then(|slice| slice.labels().get("kubernetes.io/service-name"));
+    let service = word(service.map_or(DNS_NAMES[0], String::as_str));
     if endpoints().any(is_ready_endpoint) {
-        return Condition::new(True, "Ready", "Service kube-dns has a ready endpoint");
+        return Condition::new(True, "Ready", format!("Service {service} has a ready endpoint"));
     }
     let was_present = known.is_some_and(was_observed);
     let is_optional = cluster.spec.excluded().contains(&Addon::Dns) || cluster.origin == Origin::Imported;
     if slices.is_empty() && is_optional && !was_present {
-        return Condition::new(NotApplicable, "Disabled", "the cluster has no Service kube-dns");
+        return Condition::new(NotApplicable, "Disabled", "the cluster has no Service kube-dns or coredns");
     }
     let is_starting =
         cluster.origin == Origin::Created && known.is_none_or(|it| it.reason == "Starting" || !was_observed(it));
     let reason = if is_starting { "Starting" } else { "NoEndpoints" };
     let hosts = endpoints().filter_map(|endpoint| endpoint.node_name.as_deref());
-    Condition::new(False, reason, "Service kube-dns in kube-system has no ready endpoint").on_nodes(hosts)
+    Condition::new(False, reason, format!("Service {service} in kube-system has no ready endpoint")).on_nodes(hosts)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use muster_model::condition::ClusterCondition::{self, ApiServersReady, EndpointReady, SchedulerReady};
 use muster_state::{Reason, command::RecordApiAccess, record::LinkCondition, testing::CLUSTER};
+use serde_json::json;
 use strum::VariantArray as _;
 
 use super::{
@@ -76,5 +77,32 @@ async fn cluster_conditions_become_stale_after_a_period_without_a_raft_leader() 
     world.reconnect().await;
     world.until_reason(SchedulerReady, "Stale").await;
     assert!(!world.cluster().condition(SchedulerReady).status.is_healthy());
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn kubelet_that_an_api_server_does_not_reach_is_named_until_it_answers() {
+    let pki = mk_pki();
+    let fake_api = FakeApiServer::start(&pki).await;
+    let put_pod = |error: Option<&str>| {
+        let container = json!({ "name": "proxy", "state": { "running": {} } });
+        let metadata = json!({ "namespace": "kube-system", "name": "proxy", "annotations": { "log-error": error.unwrap_or_default() } });
+        let spec = json!({ "nodeName": "other", "containers": [] });
+        fake_api.put(
+            super::resources::PODS,
+            json!({ "metadata": metadata, "spec": spec, "status": { "containerStatuses": [container] } }),
+        );
+    };
+    fake_api.put(NODES, node("other", "True"));
+    let (world, _) = start_behind_agent(&pki, &fake_api).await;
+    for (error, expected) in [(Some("tls: internal error"), "Failing"), (None, "Reachable")] {
+        put_pod(error);
+        until(expected, async || {
+            let condition = world.cluster().condition(ClusterCondition::KubeletsReachable);
+            let is_quoted = error.is_none_or(|it| condition.message.ends_with(it) && condition.nodes.contains("other"));
+            if condition.reason == expected && is_quoted { Ok(()) } else { Err(condition) }
+        })
+        .await;
+    }
     world.stop().await;
 }

@@ -64,7 +64,12 @@ pub(super) fn answer(
         }
         _ if path.starts_with("/apis/apps/") && method == Method::GET => found(fake_api.get(collection, name)),
         _ if collection.ends_with("/pods") && method == Method::DELETE => found(fake_api.remove(PODS, name)),
-        "muster:controller" | "muster-controller" | "kubeadm:apiserver-kubelet-client" if method == Method::GET => {
+        "muster:controller"
+        | "muster-controller"
+        | "kubeadm:apiserver-kubelet-client"
+        | "muster:kubelet-configuration"
+            if method == Method::GET =>
+        {
             admin(fake_api, method, path, body)
         }
         _ if method == Method::GET && JOIN_OBJECTS.iter().any(|prefix| name.starts_with(prefix)) => {
@@ -74,10 +79,29 @@ pub(super) fn answer(
             admin(fake_api, method, path, body)
         }
         "endpointslices" => list(vec![json!({ "endpoints": [{ "conditions": { "ready": true } }] })]),
+        "events" => list(all().collect()),
+        "log" => match fake_api.get(PODS, collection.rsplit('/').next()?)?["metadata"]["annotations"]["log-error"]
+            .as_str()?
+        {
+            "" => json_response(&json!("")),
+            error => status(500, error),
+        },
+        "pods" if query.starts_with("fieldSelector=spec.nodeName") => {
+            let is_selected =
+                |pod: &Value| query.contains(&format!("%3D{},", pod["spec"]["nodeName"].as_str().unwrap()));
+            let is_in_scope =
+                |pod: &Value| path == PODS || collection.ends_with(pod["metadata"]["namespace"].as_str().unwrap());
+            let pods = fake_api.names(PODS).into_iter().filter_map(|name| fake_api.get(PODS, &name));
+            list(pods.filter(is_selected).filter(is_in_scope).collect())
+        }
         "pods" if query.starts_with("labelSelector=") => {
             let has_label = |pod: &Value| {
                 let mut labels = pod["metadata"]["labels"].as_object().into_iter().flatten();
-                labels.any(|(key, value)| query.contains(&format!("={key}%3D{}&", value.as_str().unwrap())))
+                labels.any(|(key, value)| {
+                    let value = value.as_str().unwrap();
+                    query.contains(&format!("={key}%3D{value}&"))
+                        || query.contains(&format!("={key}%20in%20%28{value}%2C"))
+                })
             };
             list(fake_api.names(PODS).iter().filter_map(|name| fake_api.get(PODS, name)).filter(has_label).collect())
         }

@@ -12,6 +12,7 @@ use muster_kubeadm::addons::object::APPLIED;
 use muster_model::{
     addon::{KUBEADM_OBJECTS, ObjectId},
     claim::word,
+    drift::foreign_installer,
     maintenance::upgrade::AddonChange,
 };
 use serde_json::Value;
@@ -39,7 +40,7 @@ const HARMLESS: [&str; 8] = [
     "kubernetes.io/change-cause",
 ];
 
-/// Returns the changed fields of each add-on that has any. Muster's own fields in the objects
+/// Returns each add-on that has changed fields, or that kubeadm has not installed. Muster's own fields in the objects
 /// `extended` are declared by an add-on.
 pub(super) async fn find(api: &Client, extended: &[ObjectId]) -> Result<Vec<AddonChange>, LinkError> {
     let mut changes: Vec<AddonChange> = Vec::new();
@@ -48,16 +49,25 @@ pub(super) async fn find(api: &Client, extended: &[ObjectId]) -> Result<Vec<Addo
         let namespace = if namespace.is_empty() { String::new() } else { format!("/namespaces/{namespace}") };
         let path = format!("{base}{namespace}/{}s/{name}", kind.to_lowercase());
         let Some(object) = get::<PartialObjectMeta>(api, &path).await? else { continue };
+        if changes.last().is_some_and(|it| it.addon == addon && it.installer.is_some()) {
+            continue;
+        }
+        let managers = Vec::from_iter(object.metadata.managed_fields.iter().flatten().map(|it| or_empty(&it.manager)));
+        if let Some(installer) = foreign_installer(&managers).filter(|_| group == "apps") {
+            changes.retain(|it| it.addon != addon);
+            changes.push(AddonChange { addon, fields: Vec::new(), installer: Some(word(installer)) });
+            continue;
+        }
         let owner = if extended.iter().any(|id| id.key() == key) { Owner::Addon } else { Owner::Kubeadm };
         let prefix = if group == "apps" { String::new() } else { format!("{kind}/{name}.") };
         let fields = changed_fields(&object.metadata, owner).into_iter().map(|field| format!("{prefix}{field}"));
         match changes.last_mut().filter(|it| it.addon == addon) {
             Some(change) => change.fields.extend(fields),
-            None => changes.push(AddonChange { addon, fields: fields.collect() }),
+            None => changes.push(AddonChange { addon, fields: fields.collect(), installer: None }),
         }
     }
     changes.iter_mut().for_each(|change| change.fields.truncate(FIELDS_MAX));
-    changes.retain(|change| !change.fields.is_empty());
+    changes.retain(|change| !change.fields.is_empty() || change.installer.is_some());
     Ok(changes)
 }
 

@@ -3,6 +3,10 @@
 use std::time::Duration;
 
 use muster_model::configuration::encryption::Key;
+use muster_proto::{
+    admin::v1::{Problem, problem::Kind},
+    fix,
+};
 use muster_state::{
     ClusterId,
     command::{KeyCheck, RecordAutomaticPlan, StartRollout},
@@ -47,17 +51,18 @@ pub(crate) async fn inspect_and_plan(
         }
         plan = build(&cluster);
         if let Err(why) = inspection {
-            let problem = format!("the cluster could not be inspected: {why}");
-            plan.blockers.retain(|blocker| blocker != rollout_plan::NOT_INSPECTED);
+            let problem =
+                Problem::of(Kind::NotInspected, "the cluster could not be inspected").because(why.to_string());
+            plan.waive_inspection();
             if plan.is_repair {
-                plan.warnings.push(format!("{problem}. The steps after the repair wait for the API"));
+                plan.warnings.push(problem.with_fix(fix!["the steps after the repair wait for the API"]));
             } else if server
                 .store
                 .read(|state| state.control_planes(&cluster.id).any(|it| it.may_need_repair(&cluster)))
             {
-                plan.blockers.push(format!(
-                    "{problem}. If a local change has stopped it, first apply the unchanged file with --overwrite-drift"
-                ));
+                let fix =
+                    fix!["if a local change has stopped it, first apply the unchanged file with --overwrite-drift"];
+                plan.blockers.push(problem.with_fix(fix));
             } else {
                 plan.blockers.push(problem);
             }
@@ -69,7 +74,7 @@ pub(crate) async fn inspect_and_plan(
     if let KeyCheck::Refused(why) | KeyCheck::Unknown(why) =
         Box::pin(check_unused(server, &cluster, removed_keys)).await
     {
-        plan.blockers.push(why);
+        plan.blockers.push(Problem::of(Kind::SettingInvalid, why));
     }
     plan
 }
@@ -84,7 +89,10 @@ pub(super) async fn plan_automatically(server: &Server, id: &ClusterId) -> Resul
     let Some((cluster, removed)) = due else { return Ok(CHECK_INTERVAL) };
     let (revision, request) = (cluster.revision, StartRollout::automatic(&cluster));
     let blockers = match removed {
-        KeyCheck::Cleared(keys) => Box::pin(inspect_and_plan(server, cluster, &request, &keys)).await.blockers,
+        KeyCheck::Cleared(keys) => {
+            let plan = Box::pin(inspect_and_plan(server, cluster, &request, &keys)).await;
+            plan.blockers.iter().map(ToString::to_string).collect()
+        }
         KeyCheck::Refused(why) | KeyCheck::Unknown(why) => vec![why],
     };
     let interval = if blockers.is_empty() { CHECK_INTERVAL } else { BLOCKED_INTERVAL };

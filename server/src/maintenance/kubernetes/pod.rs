@@ -8,6 +8,7 @@ use k8s_openapi::{
 };
 use kube::{ResourceExt as _, core::Selector};
 use muster_model::claim::clip_to;
+use muster_model::drift::DNS_NAMES;
 use muster_model::maintenance::gates::DaemonPod;
 use muster_state::limits::CLAIM_MAX;
 
@@ -33,11 +34,11 @@ pub(super) fn with_labels(namespace: &str, selector: &str) -> String {
 
 /// Returns the path that lists the replicas of the cluster's DNS.
 pub(super) fn dns_replicas() -> String {
-    with_labels("kube-system", "k8s-app=kube-dns")
+    with_labels("kube-system", &format!("k8s-app in ({})", DNS_NAMES.join(",")))
 }
 
 pub(super) fn is_dns_replica(pod: &Pod) -> bool {
-    or_empty(&pod.metadata.namespace) == "kube-system" && label(pod, "k8s-app") == "kube-dns"
+    or_empty(&pod.metadata.namespace) == "kube-system" && DNS_NAMES.contains(&label(pod, "k8s-app"))
 }
 
 /// Returns the value of a label, or an empty string if the Pod does not have it.

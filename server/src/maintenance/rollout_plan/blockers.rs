@@ -1,4 +1,4 @@
-//! Finds the blockers that prevent a rollout from starting. Each message includes the fix.
+//! Finds the blockers that prevent a rollout from starting.
 
 use std::collections::BTreeSet;
 
@@ -10,6 +10,10 @@ use muster_model::{
     maintenance::upgrade::Inspection,
     release::{EtcdVerdict, Release, VersionNumbers},
 };
+use muster_proto::{
+    admin::v1::{Problem, problem::Kind},
+    fix,
+};
 use muster_state::{Blocker, disruption::Rule, limits, maintenance::MAINTENANCE_JOB_KINDS, record::Node};
 
 use super::{Inputs, configuration, format_names, version_of};
@@ -17,33 +21,39 @@ use super::{Inputs, configuration, format_names, version_of};
 /// Maximum number of minor versions by which a kubelet may be older than an API server.
 const KUBELET_SKEW: u32 = 3;
 
-/// The message that blocks a rollout if the cluster's preflight checks have not run recently.
-pub(crate) const NOT_INSPECTED: &str = "the cluster has not been inspected in the last 15 minutes: repeat the command";
-
-pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
+pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<Problem> {
     let releases = &inputs.request.releases;
-    let mut all: Vec<String> = releases.iter().flat_map(Release::faults).collect();
+    let faults = releases.iter().flat_map(Release::faults);
+    let mut all = Vec::from_iter(faults.map(|fault| Problem::of(Kind::VersionUnsupported, fault)));
     all.extend(versions(inputs, from));
     all.extend(releases.iter().take(limits::RELEASES_MAX).flat_map(|it| settings(inputs, &it.version)));
     all.extend(machines(inputs));
-    all.extend(missing_bundles(inputs));
+    all.extend(missing_bundles(inputs).into_iter().map(|why| Problem::of(Kind::SoftwareMissing, why)));
     all.extend(missing_images(inputs));
     // A configuration change may be the fix for an alarm, but an upgrade cannot be.
     let writable = inputs.cluster.condition(ClusterCondition::EtcdWritable);
     if writable.status == ConditionStatus::False && !releases.is_empty() {
-        all.push(format!("etcd refuses writes ({}): {}", writable.reason, writable.message));
+        let what = format!("etcd refuses writes ({})", writable.reason);
+        all.push(
+            Problem::of(Kind::Conflict, what)
+                .because(writable.message)
+                .with_fix(fix!["to see the fix" => "muster status"]),
+        );
     }
     match &inputs.inspection {
         Some(inspection) if inputs.changes_control_plane() => all.extend(of_inspection(inputs, inspection)),
         Some(_) => {}
-        None => all.push(NOT_INSPECTED.to_owned()),
+        None => {
+            let what = "the cluster has not been inspected in the last 15 minutes";
+            all.push(Problem::of(Kind::NotInspected, what).with_fix(fix!["repeat the command"]));
+        }
     }
     all
 }
 
 /// Returns a blocker for each setting that is known to prevent a component from starting in
 /// Kubernetes `version`.
-fn settings(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
+fn settings(inputs: &Inputs<'_>, version: &str) -> Vec<Problem> {
     if KubernetesVersion::parse_supported(version).is_err() {
         return Vec::new();
     }
@@ -51,15 +61,16 @@ fn settings(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
     version.clone_into(&mut spec.kubernetes.version);
     let mut faults = cluster_spec::faults(&spec);
     faults.extend(cross_field_validation::refusals(&spec, Some(&inputs.cluster.spec)));
-    let fix = "change the cluster file and apply it first";
-    let mut all: Vec<String> = faults.iter().map(|fault| format!("{version} would fail with {fault}; {fix}")).collect();
+    let invalid =
+        |what| Problem::of(Kind::SettingInvalid, what).with_fix(fix!["change the cluster file and apply it first"]);
+    let mut all = Vec::from_iter(faults.iter().map(|fault| invalid(format!("{version} would fail with {fault}"))));
     all.extend(configuration::removed_gates(inputs, version));
     // kubeadm 1.36 writes flags that etcd 3.5 rejects, whatever the image tag.
     let pinned = spec.kubeadm.cluster["etcd"]["local"]["imageTag"].as_str().and_then(VersionNumbers::of);
     if pinned.is_some_and(|etcd| etcd.minor < 6) && VersionNumbers::of(version).is_some_and(|it| it.minor >= 36) {
-        all.push(format!(
-            "{version} needs etcd 3.6, but spec.kubeadm.cluster.etcd.local.imageTag pins an older one; {fix}"
-        ));
+        all.push(invalid(format!(
+            "{version} needs etcd 3.6, but spec.kubeadm.cluster.etcd.local.imageTag pins an older one"
+        )));
     }
     all
 }
@@ -76,7 +87,7 @@ fn missing_bundles(inputs: &Inputs<'_>) -> BTreeSet<String> {
 
 /// Returns a blocker if the last release's bundle lacks an add-on's image that the current bundle has.
 /// The upgrade unpins that image, and later nodes would never get it.
-fn missing_images(inputs: &Inputs<'_>) -> Option<String> {
+fn missing_images(inputs: &Inputs<'_>) -> Option<Problem> {
     let (cluster, version) = (inputs.cluster, &inputs.request.releases.last()?.version);
     let used = || cluster.addons.iter().filter(|it| !it.is_handed_over).flat_map(|it| &it.content.images);
     let mut seen = BTreeSet::new();
@@ -88,12 +99,19 @@ fn missing_images(inputs: &Inputs<'_>) -> Option<String> {
     let missing =
         bundles.flat_map(|(old, new)| used().filter(|it| old.images.contains(it) && !new.images.contains(it)));
     let names = format_names(missing.cloned().collect::<BTreeSet<_>>().into_iter())?;
-    Some(format!(
-        "the bundle of {version} lacks images of add-ons: {names}; create it with `muster bundle create {version} -f FILE`"
-    ))
+    let problem = Problem::of(Kind::SoftwareMissing, format!("the bundle of {version} lacks images of add-ons"));
+    Some(problem.because(names).with_fix(fix!["create it with" => "muster bundle create {version} -f FILE"]))
 }
 
-fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
+fn unsupported(what: String) -> Problem {
+    Problem::of(Kind::VersionUnsupported, what)
+}
+
+fn unmanaged(what: impl Into<String>) -> Problem {
+    Problem::of(Kind::NodeUnmanaged, what).with_fix(fix!["install the agent, and run" => "muster node adopt --all"])
+}
+
+fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<Problem> {
     let (mut all, mut before) = (Vec::new(), from);
     let newest = inputs.control_planes().filter_map(version_of).max().map(|it| it.to_string()).unwrap_or_default();
     for (at, release) in inputs.request.releases.iter().enumerate().take(limits::RELEASES_MAX) {
@@ -101,39 +119,43 @@ fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
         let (Some(was), Some(is)) = (VersionNumbers::of(before), VersionNumbers::of(version)) else { continue };
         if is < was || Some(is) < VersionNumbers::of(&newest) || (is == was && at > 0) {
             let runs = if at == 0 { &newest } else { before };
-            all.push(format!("{version} is not newer than {runs}, and Kubernetes cannot be downgraded"));
+            all.push(unsupported(format!("{version} is not newer than {runs}, and Kubernetes cannot be downgraded")));
         } else if is.minor > was.minor + 1 {
             let next = was.minor + 1;
-            all.push(format!(
-                "no minor version can be skipped between {before} and {version}: add --via v1.{next}.PATCH"
-            ));
+            let what = format!("no minor version can be skipped between {before} and {version}");
+            all.push(unsupported(what).with_fix(fix!["add --via v1.{next}.PATCH"]));
         }
         if is.minor > NEWEST_MINOR.max(was.minor) && !inputs.request.options.allow_unknown_version {
-            all.push(format!(
-                "{version} is newer than 1.{NEWEST_MINOR}, the last Kubernetes version that this release of Muster \
-                 knows: upgrade Muster, or add --allow-unknown-version"
-            ));
+            let what = format!(
+                "{version} is newer than 1.{NEWEST_MINOR}, the last Kubernetes version that this release of Muster knows"
+            );
+            all.push(unsupported(what).with_fix(fix!["upgrade Muster, or add --allow-unknown-version"]));
         }
         before = version;
     }
     all
 }
 
-fn machines(inputs: &Inputs<'_>) -> Vec<String> {
+fn machines(inputs: &Inputs<'_>) -> Vec<Problem> {
     let named = |predicate: &dyn Fn(&Node) -> bool| {
         format_names(inputs.nodes.iter().filter(|it| predicate(it)).map(|it| it.label()))
     };
     let mut all = Vec::new();
     if inputs.changes_control_plane() && inputs.control_planes().next().is_none() {
-        all.push("no control plane is managed by Muster: install the agent, and run `muster node adopt`".to_owned());
+        all.push(unmanaged("no control plane is managed by Muster"));
     }
     let is_old = |node: &Node| {
         node.attached.is_some() && !MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind))
     };
-    all.extend(named(&is_old).map(|names| format!("the agents of {names} are too old: install a newer one")));
+    all.extend(
+        named(&is_old).map(|names| {
+            unsupported(format!("the agents of {names} are too old")).with_fix(fix!["install a newer one"])
+        }),
+    );
     let has_failed = |node: &Node| node.maintenance.failure.is_some() && inputs.cluster.maintenance.running().is_none();
     all.extend(named(&has_failed).map(|names| {
-        format!("maintenance has failed on {names}: run `muster node retry NAME` or `muster node uncordon NAME`")
+        let fix = fix!["run" => "muster node retry NAME"; "or" => "muster node uncordon NAME"];
+        Problem::of(Kind::Conflict, format!("maintenance has failed on {names}")).with_fix(fix)
     }));
     for node in inputs.control_planes().filter(|node| inputs.updates(node).restarts_components()) {
         // Joins and other jobs finish on their own, and the upgrade waits for them.
@@ -145,9 +167,13 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
             {
                 continue;
             }
-            Some(Blocker::Down(name, why)) => format!("control plane {name} is down ({why}): repair or remove it"),
+            Some(Blocker::Down(name, why)) => {
+                Problem::of(Kind::NodeUnavailable, format!("control plane {name} is down ({why})"))
+                    .with_fix(fix!["repair or remove it"])
+            }
             Some(Blocker::Unable(name, why)) if inputs.control_planes().count() == 1 => {
-                format!("control plane {name} cannot be updated: {why}")
+                Problem::of(Kind::NodeUnavailable, format!("control plane {name} cannot be updated"))
+                    .because(why.to_string())
             }
             Some(_) | None => continue,
         };
@@ -156,26 +182,26 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     all
 }
 
-fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
+fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<Problem> {
     let word = |name: &String| claim::word(name);
     let mut all = Vec::new();
     let foreign = format_names(inspection.control_planes.iter().filter(|name| !inputs.is_managed_node(name)).map(word));
-    all.extend(foreign.map(|names| {
-        format!("control planes without Muster's agent: {names}; install the agent, and run `muster node adopt`")
-    }));
+    all.extend(foreign.map(|names| unmanaged("control planes without Muster's agent").because(names)));
     let not_ready =
         format_names(inspection.not_ready.iter().filter(|name| inspection.control_planes.contains(name)).map(word));
     let not_ready = not_ready.filter(|_| !inputs.request.releases.is_empty());
-    all.extend(
-        not_ready.map(|names| format!("kubeadm cannot upgrade while a control plane's Node is not Ready: {names}")),
-    );
+    all.extend(not_ready.map(|names| {
+        Problem::of(Kind::NodeUnavailable, "kubeadm cannot upgrade while a control plane's Node is not Ready")
+            .because(names)
+    }));
     let Some(last) = inputs.request.releases.last() else {
         return all;
     };
     if let Some(EtcdVerdict::TooOld(why)) = inputs.etcd_verdict(&last.version) {
-        all.push(why);
+        all.push(unsupported(why));
     }
-    all.extend(inspection.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
+    let of_etcd = inspection.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd());
+    all.extend(of_etcd.map(|why| Problem::of(Kind::NodeUnavailable, why)));
     // Any worker can fail or be skipped at an intermediate version, so the last version counts.
     let version = &last.version;
     for kubelets in &inspection.kubelets {
@@ -183,10 +209,9 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
         if minors.is_some_and(|(own, new)| own.minor.saturating_add(KUBELET_SKEW) < new.minor) {
             let (own, names) =
                 (word(&kubelets.version), format_names(kubelets.nodes.iter().map(word)).unwrap_or_default());
-            all.push(format!(
-                "{version} does not support kubelets at {own}: first upgrade the kubelets of {} node(s): {names}",
-                kubelets.count
-            ));
+            let count = kubelets.count;
+            let fix = fix!["first upgrade the kubelets of {count} node(s): {names}"];
+            all.push(unsupported(format!("{version} does not support kubelets at {own}")).with_fix(fix));
         }
     }
     all

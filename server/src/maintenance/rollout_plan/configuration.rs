@@ -7,10 +7,16 @@ use muster_model::configuration::{
     difference::{Component, Difference, Kind, keep_lines},
     kubelet_overrides,
 };
+use muster_proto::{
+    admin::v1::{Problem, problem::Kind as ProblemKind},
+    fix,
+};
 use muster_state::record::Node;
 
 use super::{CONTROL_PLANE_S, Inputs, KUBELET_S, RolloutPlan, SNAPSHOT_S, count, format_names};
 
+/// The first minor version whose `kubeadm upgrade` can skip an add-on that exists.
+const ADDON_PHASE_MINOR: u32 = 32;
 /// The estimated duration of a step that only reads or writes a few objects, in seconds.
 const QUICK_S: u32 = 10;
 /// The estimated time to restart one kube-proxy Pod, in seconds.
@@ -142,15 +148,16 @@ pub(super) fn check_nodes_ahead(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
     // Without a new generation, the state machine refuses the rollout.
     let Some(names) = names.filter(|_| desired.number != known.desired().number) else { return };
     if known.generations().any(|it| it.settings == desired.settings) && !inputs.request.options.overwrite_drift {
-        plan.blockers.push(format!(
-            "this file is from the backup, which is older than the cluster, and would revert the configuration of \
-             {names}: apply the current cluster file, or revert them with --overwrite-drift"
-        ));
+        let what = format!(
+            "this file is from the backup, which is older than the cluster, and would revert the configuration of {names}"
+        );
+        let fix = fix!["apply the current cluster file, or revert them with --overwrite-drift"];
+        plan.blockers.push(Problem::of(ProblemKind::Reverted, what).with_fix(fix));
     } else {
-        plan.warnings.push(format!(
+        plan.warnings.push(Problem::of(ProblemKind::Reverted, format!(
             "the backup is older than the cluster, so the listed changes are incomplete: this file replaces the later \
              configuration of {names}"
-        ));
+        )));
     }
 }
 
@@ -164,13 +171,34 @@ pub(super) fn check_kubelet_overrides(inputs: &Inputs<'_>, plan: &mut RolloutPla
         let after = kubelet_fields(&cluster.configuration.desired().settings, &cluster.target_pool(node)?.name);
         Some((node.label(), kubelet_overrides::conflicts(overrides, &before, &after)?))
     };
-    let mut all: Vec<(String, String)> = inputs.nodes.iter().filter_map(conflicts).collect();
-    all.sort();
-    let others = all.split_off(all.len().min(CHANGES_SHOWN));
+    let all = inputs.nodes.iter().filter_map(conflicts).collect();
+    plan.blockers.extend(overridden("the kubelet would ignore its new settings", kubelet_overrides::FIX, all));
+}
+
+/// Adds a blocker to `plan` for each node on which a file would undo a new sysctl at the next boot.
+pub(super) fn check_sysctl_overrides(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
+    let conflict = |node: &&Node| {
+        let overrides = Some(&node.preflight.as_ref()?.sysctl_overrides).filter(|it| !it.is_empty())?;
+        let pool = inputs.cluster.target_pool(node).filter(|_| inputs.configures(node).host)?;
+        let desired = inputs.cluster.configuration.desired().settings.for_host(&pool.name, &node.label(), &[]);
+        let (key, file) = desired.sysctl_values().find_map(|(key, _)| overrides.get_key_value(key))?;
+        Some((node.label(), format!("{file} overrides {key}")))
+    };
+    let all = inputs.nodes.iter().filter_map(conflict).collect();
+    let fix = "remove the sysctl from that file, or leave it out of the cluster file";
+    plan.blockers.extend(overridden("a sysctl would be lost at the next boot", fix, all));
+}
+
+/// Returns a blocker for each of the first nodes, given with what overrides its settings, and one for the others.
+fn overridden(what: &str, fix: &str, mut nodes: Vec<(String, String)>) -> Vec<Problem> {
+    nodes.sort();
+    let others = nodes.split_off(nodes.len().min(CHANGES_SHOWN));
     let problem =
-        |names: &str| format!("the kubelet would ignore its new settings on {names}: {}", kubelet_overrides::FIX);
-    plan.blockers.extend(all.iter().map(|(name, conflicts)| claim::quote(&problem(name), conflicts)));
-    plan.blockers.extend(format_names(others.into_iter().map(|(name, _)| name)).map(|names| problem(&names)));
+        |names: &str| Problem::of(ProblemKind::SettingOverridden, format!("{what} on {names}")).with_fix(fix!["{fix}"]);
+    let own = nodes.iter().map(|(name, source)| problem(name).because(claim::reported(source)));
+    let rest =
+        (!others.is_empty()).then(|| problem(&Vec::from_iter(others.into_iter().map(|(name, _)| name)).join(", ")));
+    own.chain(rest).collect()
 }
 
 /// Returns the `KubeletConfiguration` fields that `settings` give the nodes of a pool.
@@ -214,11 +242,8 @@ pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
     let edits = config_map_edits(inputs);
     if !edits.is_empty() {
         let list: Vec<String> = edits.iter().take(CHANGES_SHOWN).map(ToString::to_string).collect();
-        plan.blockers.push(format!(
-            "the rollout would apply manual ConfigMap edits to the nodes. Add them to the cluster file and apply it, \
-             or discard them with --overwrite-drift: {}",
-            list.join("; ")
-        ));
+        plan.blockers
+            .push(local_changes("the rollout would apply manual ConfigMap edits to the nodes", list.join("; ")));
     }
     if !inputs.request.options.overwrite_drift && (!edits.is_empty() || !dropped.is_empty()) {
         let of_nodes = dropped.iter().map(|(_, pool, it)| (*pool, *it));
@@ -232,14 +257,19 @@ pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
     lines.extend((dropped.len() > CHANGES_SHOWN).then(|| format!("and {} more", dropped.len() - CHANGES_SHOWN)));
     let list = lines.join("; ");
     if inputs.request.options.overwrite_drift {
-        plan.warnings
-            .push(format!("these local changes are discarded; each node keeps a copy of its previous files: {list}"));
-    } else {
-        plan.blockers.push(format!(
-            "the rollout would discard local changes. Add them to the cluster file and apply it, or discard them with \
-             --overwrite-drift: {list}"
+        plan.warnings.push(Problem::of(
+            ProblemKind::LocalChanges,
+            format!("these local changes are discarded; each node keeps a copy of its previous files: {list}"),
         ));
+    } else {
+        plan.blockers.push(local_changes("the rollout would discard local changes", list));
     }
+}
+
+fn local_changes(what: &str, list: String) -> Problem {
+    Problem::of(ProblemKind::LocalChanges, what)
+        .because(list)
+        .with_fix(fix!["add them to the cluster file and apply it, or discard them with --overwrite-drift"])
 }
 
 /// Adds a blocker to `plan` if an upgrade would discard changes to kube-proxy or CoreDNS, or a warning if
@@ -249,16 +279,34 @@ fn check_addon_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
     let changes = inputs.inspection.iter().flat_map(|it| &it.addon_changes).filter(|_| inputs.last().is_some());
     for change in changes.filter(|change| !spec.excluded().contains(&change.addon)) {
         let (workload, fields) = (Difference::of_addon(change.addon, "").component, change.fields.join(", "));
-        let problem = format!("kubeadm replaces the {workload}, and discards the changes to {fields}");
+        let skips_foreign = inputs
+            .request
+            .releases
+            .iter()
+            .all(|it| muster_model::release::minor(&it.version) >= Some(ADDON_PHASE_MINOR));
+        let what = match &change.installer {
+            Some(tool) if skips_foreign => {
+                let what =
+                    format!("the {workload} is not upgraded, because {tool} has installed it instead of kubeadm");
+                plan.warnings.push(Problem::of(ProblemKind::ComponentReplaced, what));
+                continue;
+            }
+            Some(tool) => {
+                format!("before 1.{ADDON_PHASE_MINOR}, kubeadm replaces the {workload} that {tool} has installed")
+            }
+            None => format!("kubeadm replaces the {workload}, and discards the changes to {fields}"),
+        };
+        let problem = Problem::of(ProblemKind::LocalChanges, what);
         if inputs.request.options.overwrite_drift {
             plan.warnings.push(problem);
         } else if workload == Component::DnsDeployment
             && spec.files.iter().any(|it| it.path.contains("/corednsdeployment"))
         {
-            plan.warnings.push(format!("{problem}, unless the corednsdeployment patch has them"));
+            plan.warnings.push(problem.with_fix(fix!["to keep them, put them into the corednsdeployment patch"]));
         } else {
-            let fix = "Declare them in an add-on (docs/clusters/add-ons.md), or discard them with --overwrite-drift";
-            plan.blockers.push(format!("{problem}. {fix}"));
+            let fix =
+                fix!["declare them in an add-on (docs/clusters/add-ons.md), or discard them with --overwrite-drift"];
+            plan.blockers.push(problem.with_fix(fix));
         }
     }
 }
@@ -281,7 +329,7 @@ fn config_map_edits<'a>(inputs: &Inputs<'a>) -> Vec<&'a Difference> {
 /// Returns a blocker for each feature gate that was added to `kubeadm-config` by hand and that
 /// Kubernetes `version` has removed. The cluster file's own gates are validated with the rest of
 /// the file.
-pub(super) fn removed_gates(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
+pub(super) fn removed_gates(inputs: &Inputs<'_>, version: &str) -> Vec<Problem> {
     let Some(minor) = muster_model::release::minor(version) else { return Vec::new() };
     let drift =
         inputs.cluster.configuration.config_map_drift.iter().filter(|_| !inputs.request.options.overwrite_drift);
@@ -290,7 +338,10 @@ pub(super) fn removed_gates(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
         gates.filter_map(|it| it.value.as_deref()).flat_map(|list| list.split(',')).filter_map(|it| it.split_once('='));
     let blocker = |(name, _): (&str, &str)| {
         let why = muster_kubeadm::config::removed_gate_error(name.trim(), minor)?;
-        Some(format!("ConfigMap kubeadm-config sets the feature gate {}: {why}", muster_model::claim::word(name)))
+        Some(Problem::of(
+            ProblemKind::SettingInvalid,
+            format!("ConfigMap kubeadm-config sets the feature gate {}: {why}", muster_model::claim::word(name)),
+        ))
     };
     names.filter_map(blocker).collect()
 }

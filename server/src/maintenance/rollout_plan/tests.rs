@@ -9,6 +9,7 @@ use muster_model::{
     },
     maintenance::upgrade::{EtcdStatus, Kubelets},
 };
+use muster_proto::admin::v1::problem::Kind as ProblemKind;
 use muster_state::{
     facts::Preflight,
     maintenance::record::RolloutOptions,
@@ -80,7 +81,7 @@ fn flag(component: Component, name: &str, value: &str) -> Difference {
 
 #[track_caller]
 fn assert_only_blocker(plan: &RolloutPlan, part: &str) {
-    assert!(matches!(&plan.blockers[..], [blocker] if blocker.contains(part)), "{:?}", plan.blockers);
+    assert!(matches!(&plan.blockers[..], [blocker] if blocker.to_string().contains(part)), "{:?}", plan.blockers);
 }
 
 #[test]
@@ -99,14 +100,17 @@ fn manual_change_on_a_node_blocks_a_rollout_until_it_is_added_to_the_spec_or_ove
     let node = fixture.state.nodes.get_mut(&"cp2".into()).unwrap();
     node.preflight.as_mut().unwrap().drift.push(flag(Component::ApiServer, "event-ttl", "2h"));
     let plan = fixture.plan(&[NEW]);
-    assert_only_blocker(&plan, "--overwrite-drift: cp2: kube-apiserver");
+    assert_only_blocker(&plan, "would discard local changes: cp2: kube-apiserver");
     let keep: serde_json::Value = serde_saphyr::from_str(&plan.keep).unwrap();
     let fields = json!({ "apiServer": { "extraArgs": [{ "name": "event-ttl", "value": "2h" }] } });
     assert_eq!(keep, json!({ "spec": { "kubeadm": { "cluster": fields } } }));
 
     fixture.options.overwrite_drift = true;
     let plan = fixture.plan(&[NEW]);
-    assert!(plan.blockers.is_empty() && plan.warnings.iter().any(|it| it.contains("event-ttl")), "{plan:?}");
+    assert!(
+        plan.blockers.is_empty() && plan.warnings.iter().any(|it| it.to_string().contains("event-ttl")),
+        "{plan:?}"
+    );
 
     fixture.options.overwrite_drift = false;
     fixture.set_api_server_flag("event-ttl", "2h");
@@ -151,7 +155,7 @@ fn removed_feature_gate_in_the_cluster_file_or_in_kubeadm_config_blocks_an_upgra
     let mut fixture = Fixture::new();
     let drift = flag(Component::KubeadmConfig, "apiServer.extraArgs.feature-gates", gates);
     fixture.cluster.configuration.config_map_drift.push(drift);
-    let blockers = fixture.plan(&[NEW]).blockers.join("; ");
+    let blockers = refusal(&fixture.plan(&[NEW]).blockers);
     assert!(blockers.contains("ConfigMap kubeadm-config sets the feature gate CSIMigrationPortworx"), "{blockers}");
     fixture.options.overwrite_drift = true;
     assert!(fixture.plan(&[NEW]).blockers.is_empty());
@@ -173,7 +177,7 @@ fn etcd_alarm_blocks_an_upgrade_but_not_a_configuration_change() {
 fn rollout_plan_warns_of_api_downtime_if_the_endpoint_points_to_a_single_control_plane() {
     let mut fixture = Fixture::new();
     fixture.set_api_server_flag("event-ttl", "2h");
-    assert_eq!(fixture.plan(&[]).warnings, [""; 0]);
+    assert_eq!(fixture.plan(&[]).warnings, []);
     fixture.cluster.spec.kubernetes.endpoint = "cp2:6443".into();
     let stored = &mut fixture.cluster.configuration;
     for generation in stored.pending.iter_mut().chain([&mut stored.published]) {
@@ -181,7 +185,7 @@ fn rollout_plan_warns_of_api_downtime_if_the_endpoint_points_to_a_single_control
     }
     let warning = "the endpoint points only to control plane cp2, so the API is unavailable once, for 10 to 60 s; \
                    Pods keep running";
-    assert_eq!(fixture.plan(&[]).warnings, [warning]);
+    assert_eq!(fixture.plan(&[]).warnings, [Problem::of(ProblemKind::Downtime, warning)]);
 }
 
 #[test]
@@ -201,7 +205,11 @@ fn plan_names_the_changes_to_an_addon_only_if_kubeadm_will_replace_it() {
     inspection["addon_changes"] = json!([{ "addon": "Dns", "fields": ["spec.strategy"] }]);
     fixture.cluster.maintenance.inspection = inspection.to_string();
     let is_named = |fixture: &Fixture, versions: &[&str]| {
-        fixture.plan(versions).blockers.iter().any(|it| it.contains("coredns") && it.contains("spec.strategy"))
+        fixture
+            .plan(versions)
+            .blockers
+            .iter()
+            .any(|it| it.to_string().contains("coredns") && it.to_string().contains("spec.strategy"))
     };
     assert!(is_named(&fixture, &[NEW]));
     fixture.set_api_server_flag("v", "2");
@@ -221,10 +229,21 @@ fn worker_that_was_left_behind_blocks_an_upgrade_that_would_break_the_version_sk
         let kubelets = vec![Kubelets { version: kubelet.into(), count: 1, nodes: vec![node.label()] }];
         let inspection = Inspection { kubelets, ..fixture.cluster.inspection_since(0).unwrap() };
         fixture.cluster.maintenance.inspection = json!(inspection).to_string();
-        fixture.plan(versions).blockers.iter().any(|it| it.contains("does not support kubelets"))
+        fixture.plan(versions).blockers.iter().any(|it| it.to_string().contains("does not support kubelets"))
     };
     assert!(is_blocked("v1.32.9", &[NEW]));
     assert!(!is_blocked("v1.32.9", &[OLD]), "this rollout updates the worker");
     assert!(!is_blocked("v1.33.9", &[NEW]));
     assert!(is_blocked("v1.33.9", &[NEW, "v1.37.0"]), "the worker may fail again");
+}
+
+#[test]
+fn addon_that_kubeadm_has_not_installed_is_left_alone() {
+    let mut fixture = Fixture::new();
+    let mut inspection = json!(fixture.cluster.inspection_since(0).unwrap());
+    inspection["addon_changes"] = json!([{ "addon": "Dns", "fields": [], "installer": "helm" }]);
+    fixture.cluster.maintenance.inspection = inspection.to_string();
+    let plan = fixture.plan(&[NEW]);
+    let is_named = |it: &Problem| it.kind() == ProblemKind::ComponentReplaced && it.what.contains("helm");
+    assert!(plan.blockers.is_empty() && plan.warnings.iter().any(is_named), "{plan:?}");
 }

@@ -12,47 +12,59 @@ use muster_model::{
     },
     release::{EtcdVerdict, VersionNumbers},
 };
+use muster_proto::{
+    admin::v1::{Problem, problem::Kind},
+    fix,
+};
 use muster_state::record::Node;
 
-use super::{Inputs, configuration, count, format_names};
+use super::{Inputs, check_warnings, configuration, count, format_names};
 
 /// The Kubernetes minor version whose kubelet is scheduled to drop support for containerd 1.x.
 const NEEDS_CONTAINERD_2: u32 = 38;
 
-pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
+pub(super) fn all(inputs: &Inputs<'_>) -> Vec<Problem> {
     let Inputs { cluster, request, .. } = inputs;
     let mut all = Vec::new();
     all.extend(api_downtime_warning(inputs));
     all.extend(inputs.inspection.iter().flat_map(|inspection| of_inspection(inputs, inspection)));
     all.extend(of_endpoint(inputs));
     all.extend(of_machines(inputs));
-    all.extend(inputs.state.plan_warnings(inputs.nodes.iter().copied().filter(|node| inputs.updates(node).any())));
+    all.extend(check_warnings(inputs.state, inputs.nodes.iter().copied().filter(|node| inputs.updates(node).any())));
     all.extend(container_runtime_warning(inputs));
     if let Some(running) = cluster.maintenance.running() {
-        all.push(format!("this replaces the unfinished rollout of {}", running.target()));
+        all.push(Problem::of(Kind::Reverted, format!("this replaces the unfinished rollout of {}", running.target())));
     }
     if cluster.spec.has_external_etcd() && !request.releases.is_empty() {
-        all.push("etcd is external: it is neither upgraded nor checked, and no snapshot is taken".to_owned());
+        all.push(Problem::of(
+            Kind::NoRollback,
+            "etcd is external: it is neither upgraded nor checked, and no snapshot is taken",
+        ));
     } else if request.options.no_snapshot && !request.releases.is_empty() {
-        all.push("no etcd snapshot is taken, so the upgrade cannot be rolled back".to_owned());
+        all.push(Problem::of(Kind::NoRollback, "no etcd snapshot is taken, so the upgrade cannot be rolled back"));
     }
     for (_, untried) in request.releases.iter().filter_map(|it| KubernetesVersion::parse_supported(&it.version).ok()) {
-        all.extend(untried.map(|warning| warning.to_string()));
+        all.extend(untried.map(|warning| Problem::of(Kind::VersionUnsupported, warning.to_string())));
     }
     if cluster.maintenance.paused {
-        all.push(format!("maintenance is paused: nothing begins before `muster cluster resume {}`", cluster.spec.name));
+        let name = &cluster.spec.name;
+        let fix = fix!["nothing begins before" => "muster cluster resume {name}"];
+        all.push(Problem::of(Kind::Delayed, "maintenance is paused").with_fix(fix));
     }
     if !request.options.ignores_window && !cluster.spec.maintenance.is_empty() {
         let now = if cluster.spec.is_in_maintenance_window(inputs.now_ms) { "" } else { ", currently closed" };
         let hours = cluster.spec.maintenance.join(", ");
-        all.push(format!("nodes are updated only in the maintenance window ({hours}{now}); --now ignores it"));
+        all.push(
+            Problem::of(Kind::Delayed, format!("nodes are updated only in the maintenance window ({hours}{now})"))
+                .with_fix(fix!["--now ignores it"]),
+        );
     }
     all
 }
 
 /// Returns a warning about API downtime, if no other control plane can serve the API during the
 /// upgrade.
-fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<String> {
+fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<Problem> {
     let (planes, releases) = (inputs.control_planes().count(), &inputs.request.releases);
     let host = inputs.cluster.endpoint_host();
     let is_endpoint = |node: &&Node| {
@@ -79,10 +91,11 @@ fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<String> {
     let times = planes * (2 * releases.len() + usize::from(has_step) + passes);
     let how_often =
         if times == 1 { "once, for 10 to 60 s".to_owned() } else { format!("{times} times, for 10 to 60 s each") };
-    (times > 0).then(|| format!("{why} the API is unavailable {how_often}; Pods keep running"))
+    (times > 0)
+        .then(|| Problem::of(Kind::Downtime, format!("{why} the API is unavailable {how_often}; Pods keep running")))
 }
 
-fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
+fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<Problem> {
     let word = |name: &String| claim::word(name);
     let mut all = Vec::new();
     let last = inputs.last().map_or(0, |last| last.minor);
@@ -93,22 +106,27 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
             let by = by.map_or("see the API server's audit log for the clients".to_owned(), |names| {
                 format!("written by {names}")
             });
-            all.push(format!(
-                "{} no longer serves {name}, which had {} requests; {by}",
-                word(&api.removed_in),
-                api.requests
+            all.push(Problem::of(
+                Kind::ApiRemoved,
+                format!("{} no longer serves {name}, which had {} requests; {by}", word(&api.removed_in), api.requests),
             ));
         }
     }
     if inspection.unread_api_servers > 0 {
         let unread = inspection.unread_api_servers;
-        all.push(format!(
-            "{unread} of the API servers returned no metrics: some uses of removed APIs may not be listed"
+        all.push(Problem::of(
+            Kind::NotInspected,
+            format!("{unread} of the API servers returned no metrics: some uses of removed APIs may not be listed"),
         ));
     }
     all.extend(inspection.webhooks.iter().map(|hook| match hook.node.as_str() {
-        "" => format!("webhook {} refuses requests now: no Pod serves it", word(&hook.name)),
-        node => format!("webhook {} refuses requests while {} is drained", word(&hook.name), claim::word(node)),
+        "" => {
+            Problem::of(Kind::Downtime, format!("webhook {} refuses requests now: no Pod serves it", word(&hook.name)))
+        }
+        node => Problem::of(
+            Kind::Downtime,
+            format!("webhook {} refuses requests while {} is drained", word(&hook.name), claim::word(node)),
+        ),
     }));
     all.extend(drain_warnings(inputs, inspection));
     let foreign = format_names(
@@ -116,58 +134,70 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
     );
     all.extend(foreign.map(|names| {
         if configuration::changes_endpoint(inputs) {
-            format!(
-                "Nodes without Muster's agent keep the old endpoint: {names}; adopt them, or edit `server` in their \
-                 /etc/kubernetes/kubelet.conf and restart their kubelets after the rollout"
-            )
+            Problem::of(Kind::NodeUnmanaged, "Nodes without Muster's agent keep the old endpoint").because(names).with_fix(fix![
+                "adopt them, or edit `server` in their /etc/kubernetes/kubelet.conf and restart their kubelets after the rollout"
+            ])
         } else {
-            format!("Nodes without Muster's agent are not updated, such as {names}")
+            Problem::of(Kind::NodeUnmanaged, format!("Nodes without Muster's agent are not updated, such as {names}"))
         }
     }));
     all
 }
 
 /// Returns the warnings about a change of the control plane endpoint.
-fn of_endpoint(inputs: &Inputs<'_>) -> Vec<String> {
+fn of_endpoint(inputs: &Inputs<'_>) -> Vec<Problem> {
     let (current, desired) = (inputs.cluster.endpoint(), &inputs.cluster.configuration.desired().settings);
     if current == desired.endpoint {
         return Vec::new();
     }
     let is_other = |endpoint: &String| *endpoint != desired.endpoint && !desired.former_endpoints.contains(endpoint);
     let others = inputs.nodes.iter().filter(|node| node.api_endpoints().iter().any(is_other));
-    let others = format_names(others.map(|node| node.label()))
-        .map(|names| format!("kubeconfigs that name another address than {current} are not changed: {names}"));
-    let order = format!("{current} must keep working until the rollout is complete; new control planes join after it");
+    let others = format_names(others.map(|node| node.label())).map(|names| {
+        Problem::of(
+            Kind::SettingOverridden,
+            format!("kubeconfigs that name another address than {current} are not changed: {names}"),
+        )
+    });
+    let order = Problem::of(
+        Kind::Downtime,
+        format!("{current} must keep working until the rollout is complete; new control planes join after it"),
+    );
     let old = &inputs.cluster.configuration.published.settings.virtual_ip;
     let removed = (!old.is_empty() && *old != desired.virtual_ip).then(|| {
-        format!(
-            "the virtual IP {old} is removed when the rollout is complete: nodes without an agent, and add-ons \
+        Problem::of(
+            Kind::Downtime,
+            format!(
+                "the virtual IP {old} is removed when the rollout is complete: nodes without an agent, and add-ons \
              without a placeholder for it, lose the API"
+            ),
         )
     });
     let snapshots = (!inputs.cluster.snapshots.kept.is_empty()).then(|| {
-        "etcd snapshots from before this change, even pinned ones, cannot be restored with `muster cluster restore` \
-         afterwards"
-            .to_owned()
+        Problem::of(Kind::NoRollback, "etcd snapshots from before this change, even pinned ones, cannot be restored with `muster cluster restore` \
+         afterwards")
     });
     [order].into_iter().chain(others).chain(removed).chain(snapshots).collect()
 }
 
 /// Returns a warning that names the machines with containerd 1.x, if the upgrade reaches the last
 /// Kubernetes version that supports it, or a later one.
-fn container_runtime_warning(inputs: &Inputs<'_>) -> Option<String> {
+fn container_runtime_warning(inputs: &Inputs<'_>) -> Option<Problem> {
     inputs.last().filter(|last| last.minor >= NEEDS_CONTAINERD_2 - 1)?;
     let is_old =
         |node: &&Node| node.preflight.as_ref().is_some_and(|it| it.container_runtime.starts_with("containerd 1."));
     let names = format_names(inputs.nodes.iter().copied().filter(is_old).map(Node::label))?;
-    Some(format!(
+    let what = format!(
         "Kubernetes 1.{NEEDS_CONTAINERD_2} is scheduled to drop support for containerd 1.x, and Muster does not upgrade \
-         container runtimes: install containerd 2 on {names} before that version"
-    ))
+         container runtimes"
+    );
+    Some(
+        Problem::of(Kind::VersionUnsupported, what)
+            .with_fix(fix!["install containerd 2 on {names} before that version"]),
+    )
 }
 
 /// Lists the Pods that will block the rollout's drains, with the option that unblocks each drain.
-fn drain_warnings(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
+fn drain_warnings(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<Problem> {
     let effective = |node: &&Node| {
         let pool = inputs.cluster.spec.pool(&node.placement().filter(|_| inputs.drains(node))?.pool)?;
         Some((node.label(), inputs.request.options.drain.or(&pool.drain)))
@@ -189,24 +219,30 @@ fn drain_warnings(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
             Obstacle::EmptyDir => "that have emptyDir volumes".to_owned(),
             Obstacle::StuckTerminating => "that are stuck terminating".to_owned(),
         };
-        format!("drains will wait for Pods {why}: {}; {} unblocks them", pods.join(", "), obstacle.option())
+        let (problem, option) =
+            (Problem::of(Kind::DrainBlocked, format!("drains will wait for Pods {why}")), obstacle.option());
+        problem.because(pods.join(", ")).with_fix(fix!["{option} unblocks them"])
     };
-    let mut all: Vec<String> = groups.iter().map(describe).collect();
+    let mut all: Vec<Problem> = groups.iter().map(describe).collect();
     let lists = inspection.blocking_pods.chunk_by(|first, next| first.obstacle == next.obstacle);
     let mut truncated = lists.filter(|list| list.len() >= BLOCKING_PODS_MAX);
     if truncated.any(|list| drained.values().any(|options| !options.bypasses(list[0].obstacle))) {
-        all.push(format!("more Pods may block a drain: only {BLOCKING_PODS_MAX} are listed for each cause"));
+        all.push(Problem::of(
+            Kind::DrainBlocked,
+            format!("more Pods may block a drain: only {BLOCKING_PODS_MAX} are listed for each cause"),
+        ));
     }
     all
 }
 
-fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
+fn of_machines(inputs: &Inputs<'_>) -> Vec<Problem> {
     let workers = || inputs.nodes.iter().copied().filter(|node| !node.is_control_plane() && inputs.updates(node).any());
     let mut all = Vec::new();
     let disconnected =
         format_names(workers().filter(|node| node.attached.is_none() || node.locked.is_some()).map(Node::label));
     all.extend(disconnected.map(|names| {
-        format!("the rollout will wait for {names}, currently disconnected or locked; `muster node skip` skips a node")
+        let what = format!("the rollout will wait for {names}, currently disconnected or locked");
+        Problem::of(Kind::NodeUnavailable, what).with_fix(fix!["to skip a node" => "muster node skip NAME"])
     }));
     // A missing bundle is a blocker.
     for (source, need) in [
@@ -216,7 +252,12 @@ fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
         let has_source = |node: &&Node| inputs.cluster.pool_of(node).and_then(|pool| pool.install.software) == source;
         let diskless = workers().filter(|node| node.facts.ephemeral_state && inputs.last().is_some());
         let names = format_names(diskless.filter(has_source).map(Node::label));
-        all.extend(names.map(|names| format!("machines without a disk are rebooted, and must then {need}: {names}")));
+        all.extend(names.map(|names| {
+            Problem::of(
+                Kind::SoftwareMissing,
+                format!("machines without a disk are rebooted, and must then {need}: {names}"),
+            )
+        }));
     }
     let is_not_ready = |node: &Node| inputs.inspection.as_ref().is_some_and(|it| it.not_ready.contains(&node.label()));
     for pool in inputs.worker_pools().filter(|pool| inputs.of_pool(pool).any(|node| inputs.drains(node))) {
@@ -224,9 +265,12 @@ fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
         let down = count(inputs.of_pool(pool).filter(is_down).count());
         let budget = pool.budget(count(inputs.of_pool(pool).count()));
         if down >= budget {
-            all.push(format!(
-                "pool {} has {down} down, and maxUnavailable is {budget}: its other nodes will wait",
-                pool.name
+            all.push(Problem::of(
+                Kind::Delayed,
+                format!(
+                    "pool {} has {down} down, and maxUnavailable is {budget}: its other nodes will wait",
+                    pool.name
+                ),
             ));
         }
     }

@@ -6,6 +6,10 @@ use std::{
     time::Duration,
 };
 
+use muster_proto::admin::v1::{
+    Problem,
+    problem::{Kind, Severity},
+};
 use muster_proto::admin::v1::{RemoveNodesRequest, RemoveNodesResponse};
 use muster_state::{ClusterId, NodeId, State, command::StartRemoval};
 use tonic::{Request, Response};
@@ -41,7 +45,8 @@ pub(crate) async fn remove(server: &Server, request: Request<RemoveNodesRequest>
     if dry_run {
         let plan = server.store.read(|state| command.plan(state)).map_err(|refusal| refusal_status(&refusal))?;
         response.steps = plan.steps.iter().map(ToString::to_string).collect();
-        response.warnings = plan.warnings.iter().map(ToString::to_string).collect();
+        let warnings = plan.warnings.iter().map(|why| Problem::of(Kind::ReducedRedundancy, why.to_string()));
+        response.warnings = muster_health::of_plan("", Severity::Notice, warnings.collect());
         response.members = plan.members.iter().map(ToString::to_string).collect();
     } else {
         server.store.propose_for(request.clone(), command).await?;

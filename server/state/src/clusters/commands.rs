@@ -124,7 +124,7 @@ impl RecordApiAccess {
             | LinkCondition::Forbidden
             | LinkCondition::Throttled
             | LinkCondition::Failing
-            | LinkCondition::NoKey => (true, Reason::ApiUnavailable),
+            | LinkCondition::NoKey => (!state.is_outage_planned(&self.cluster, &[]), Reason::ApiUnavailable),
         };
         state.event(warning, reason, text, Some(self.cluster.clone()), None);
         // The messages of waiting nodes and the conditions of joined ones depend on the link.
@@ -215,14 +215,17 @@ impl RecordHealth {
             let was_false = old.is_some_and(|old| old.status == ConditionStatus::False);
             let is_false = new.status == ConditionStatus::False;
             if if was_false { new.status.is_healthy() } else { is_false } {
-                events.push((is_false, msg::condition_changed(&kind, &new.status, &new.message)));
+                let text = msg::condition_changed(&kind, &new.status, &new.message);
+                events.push((kind, is_false.then(|| Vec::from_iter(new.nodes.clone())), text));
             }
             cluster.health.conditions.insert(kind, new);
         }
         if cluster.why_learner_lacks_space() != lacked_space {
             state.refresh_cluster(&id);
         }
-        for (is_warning, text) in events {
+        for (kind, failing_nodes, text) in events {
+            let is_planned = |nodes: &[String]| kind.affects_control_plane() && state.is_outage_planned(&id, nodes);
+            let is_warning = failing_nodes.is_some_and(|nodes| !is_planned(&nodes));
             state.event(is_warning, Reason::ConditionChanged, text, Some(id.clone()), None);
         }
         if has_new_versions {

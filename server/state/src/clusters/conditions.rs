@@ -85,7 +85,7 @@ impl State {
         all.push((NodeCondition::ConfigurationApplied, cluster.node_configuration_condition(generation)));
         all.extend(crate::configuration::node_drift_condition(node).map(|it| (NodeCondition::Drifted, it)));
         let degraded = node.preflight.as_ref().and_then(|report| report.finding(DISK_DEGRADED));
-        all.extend(degraded.map(|it| (NodeCondition::DiskDegraded, Condition::new(True, "DiskMissing", it.parts().0))));
+        all.extend(degraded.map(|it| (NodeCondition::DiskDegraded, Condition::new(True, "DiskMissing", &it.message))));
         all
     }
 }

@@ -109,7 +109,7 @@ impl State {
         if !report.leftovers.is_empty() {
             // Otherwise, the missing kubeadm would be shown as the reason why the machine cannot join.
             let finding = report.finding("Leftovers").filter(|_| report.kubeadm_version.is_empty())?;
-            return Some(Need::Blocked(msg::quote(&msg::install_blocked_by_leftovers(), &finding.message)));
+            return Some(Need::Blocked(msg::quote(&msg::install_blocked_by_leftovers(), &finding.to_string())));
         }
         // The disk gets only a network with which the machine has reached the servers.
         let is_network_due = of_host.is_some() && node.install.os_boot_id.is_none();

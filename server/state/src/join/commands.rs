@@ -4,6 +4,7 @@ pub(crate) mod instruct;
 
 use std::collections::BTreeMap;
 
+use muster_model::facts::ADOPTABLE;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -283,6 +284,7 @@ impl EvaluatePreflight {
         let before = (node.preflight.clone(), node.preflight_judged, node.preflight_passed);
         let findings = node.preflight.as_mut().map(|report| &mut report.findings);
         let passed = findings.is_some_and(|findings| apply_server_finding(findings, &problem));
+        let is_adoptable = node.preflight.iter().any(|it| ADOPTABLE.iter().any(|check| it.finding(check).is_some()));
         node.preflight_passed = passed;
         node.preflight_judged = self.revision;
         if before == (node.preflight.clone(), node.preflight_judged, node.preflight_passed) {
@@ -291,7 +293,7 @@ impl EvaluatePreflight {
         }
         if passed {
             state.node_event(false, Reason::PreflightPassed, msg::preflight_passed(), &self.node);
-        } else if may_join {
+        } else if may_join && !is_adoptable {
             let why = if problem.is_empty() { msg::see_preflight_findings() } else { problem.into() };
             state.node_event(true, Reason::PreflightFailed, why, &self.node);
         }
@@ -308,7 +310,10 @@ fn apply_server_finding(findings: &mut Vec<Finding>, problem: &str) -> bool {
     if problem.is_empty() {
         return is_fit;
     }
-    findings.insert(0, Finding { check: SERVER_CHECK.into(), message: problem.to_owned(), fatal: true });
+    findings.insert(
+        0,
+        Finding { check: SERVER_CHECK.into(), message: problem.to_owned(), fatal: true, ..Finding::default() },
+    );
     false
 }
 

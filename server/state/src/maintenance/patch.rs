@@ -55,7 +55,7 @@ impl Node {
             return Err(msg::kernel_fell_back(&claim::word(kernel), &claim::word(running)));
         } else if let Some(finding) = failed_boot {
             // A new initramfs can break the kernel that ran before.
-            return Err(msg::quote(&KERNEL_BOOT_FAILED, &finding.message));
+            return Err(msg::quote(&KERNEL_BOOT_FAILED, &finding.to_string()));
         }
         work.reboot_to = None;
         Ok(())

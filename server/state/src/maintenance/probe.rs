@@ -3,8 +3,8 @@
 //!
 //! The leader creates a probe Pod on the drained node. If that Pod starts, the `update-kubelet` job
 //! deletes it after the update, the leader creates it again, and the job rolls back unless it starts
-//! again. A node that is patched or upgrades by a reboot has nothing to roll back to, so its health gates
-//! wait for the second Pod instead. New host settings need no drain, so their job waits for the first Pod itself.
+//! again. A patch's jobs run the same checks, but have nothing to roll back to. After a patch or an upgrade by a
+//! reboot, the health gates wait for another Pod. New host settings need no drain, so their job waits for the first Pod itself.
 
 use muster_model::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, PodSelector};
 use serde::{Deserialize, Serialize};
@@ -52,7 +52,7 @@ impl Cycle {
         let is_verified_later = is_step || self.boot_id.is_some();
         match (self.probe.as_ref().filter(|_| is_step || self.purpose == Purpose::Update)?, self.step) {
             (Probe::Pending | Probe::Passed, Step::Drained) => Some(self.began_ms),
-            (Probe::Passed, Step::Working) if !is_verified_later => Some(self.began_ms),
+            (Probe::Passed, Step::Working) if is_step || !is_verified_later => Some(self.began_ms),
             (Probe::Passed, Step::Verifying) if is_verified_later => Some(self.step_ms),
             _ => None,
         }
@@ -90,7 +90,7 @@ impl Node {
             return job.argument().update_target()?.probe.then(|| pod(job.created_ms));
         }
         let cycle = self.maintenance.cycle.as_ref().filter(|_| self.maintenance.failure.is_none())?;
-        let tests_network = cycle.purpose == Purpose::Update && cycle.step != Step::Verifying;
+        let tests_network = cycle.step != Step::Verifying;
         Some(ProbePod { is_pending: cycle.awaits_probe(), tests_network, ..pod(cycle.probe_id()?) })
     }
 }

@@ -72,6 +72,17 @@ impl Node {
     }
 }
 
+/// What gives a cluster with later keys than Muster's records new ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Remedy {
+    /// A restore is running, which may replace them.
+    AwaitRestore,
+    /// A rotation without an overlap.
+    ReplaceKeys,
+    /// A restore, because a control plane is missing.
+    RestoreCluster,
+}
+
 impl State {
     fn claims<'a>(&'a self, cluster: &'a Cluster) -> Vec<Claim<'a>> {
         let mut all: Vec<Claim<'a>> = self.nodes_of(&cluster.id).filter(|it| may_claim(it)).map(Claim::own).collect();
@@ -114,18 +125,36 @@ impl State {
         self.why_keys_may_be_stale(cluster)
     }
 
+    /// Names the machines that claim the keys of a later CA rotation, if any.
+    pub fn describe_key_claims(&self, cluster: &Cluster) -> Option<Message> {
+        describe_key_claims(&self.key_claims(cluster)).map(|(claimed, _)| claimed)
+    }
+
+    /// Returns the IDs of the first machines that claim the keys of a later CA rotation.
+    pub fn key_claimants(&self, cluster: &Cluster) -> Vec<String> {
+        self.key_claims(cluster).iter().take(NAMED_MAX).map(|claim| claim.machine.id.to_string()).collect()
+    }
+
+    /// Returns how the cluster can get keys that Muster has, other than from a newer backup of the fleet.
+    pub fn remedy_for_stale_keys(&self, cluster: &Cluster) -> Remedy {
+        let planes = || self.control_planes(&cluster.id).filter(|node| may_claim(node));
+        if NewWork::CaRotation.is_held_by(OpenWork::Restore, cluster) {
+            Remedy::AwaitRestore
+        } else if planes().next().is_some() && planes().all(|node| node.attached.is_some()) {
+            Remedy::ReplaceKeys
+        } else {
+            Remedy::RestoreCluster
+        }
+    }
+
     fn advice_for_stale_keys(&self, cluster: &Cluster) -> Message {
         let name = &cluster.spec.name;
-        let planes = || self.control_planes(&cluster.id).filter(|node| may_claim(node));
         let resume = cluster.may_be_outdated().then(|| msg::advice_to_resume_first(name));
         let rotate = msg::advice_to_replace_keys(&resume, name);
-        let are_all_connected = planes().next().is_some() && planes().all(|node| node.attached.is_some());
-        if NewWork::CaRotation.is_held_by(OpenWork::Restore, cluster) {
-            msg::advice_after_restore(&rotate)
-        } else if are_all_connected {
-            rotate
-        } else {
-            msg::advice_without_control_planes(name)
+        match self.remedy_for_stale_keys(cluster) {
+            Remedy::AwaitRestore => msg::advice_after_restore(&rotate),
+            Remedy::ReplaceKeys => rotate,
+            Remedy::RestoreCluster => msg::advice_without_control_planes(name),
         }
     }
 

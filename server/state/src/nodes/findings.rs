@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use muster_model::{
     claim,
+    configuration::kubelet_overrides,
     facts::{FOREIGN_CA, Finding, KUBELET_CERTIFICATE, WAS_RESET},
     release::minor,
 };
+use serde_json::Value;
 
 use crate::{
     Phase, State,
@@ -66,12 +68,19 @@ impl State {
         for finding in all.iter_mut().filter(|finding| finding.check == KUBELET_CERTIFICATE) {
             if let Some(status) = self.kubelet_repair_status(node) {
                 finding.message = format!("its kubelet has no valid certificate; {status}");
+                finding.fix.clear();
             }
         }
         let shared = self.shared_machine_id(node);
-        all.extend(shared.map(|it| Finding { check: "MachineIdShared".into(), message: it.to_string(), fatal: false }));
+        all.extend(shared.map(|it| Finding {
+            check: "MachineIdShared".into(),
+            message: it.to_string(),
+            fatal: false,
+            ..Finding::default()
+        }));
         if let Some(cluster) = cluster.filter(|_| report.joined) {
             all.extend(self.version_skew(cluster, &report.kubelet_version));
+            all.extend(Self::overridden_setting(cluster, node));
             let fix = "fix the cause; Muster retries the import by itself";
             all.extend(self.failed_import(node).map(|why| Finding::warning("ImageImport", &why.to_string(), fix)));
             let ignored = cluster.ignored_checks(node);
@@ -80,18 +89,13 @@ impl State {
         all
     }
 
-    /// Returns the warnings of a plan that restarts components on `nodes`: one for each check that any
-    /// of them fails.
-    pub fn plan_warnings<'a>(&self, nodes: impl Iterator<Item = &'a Node>) -> Vec<String> {
-        let mut all: Vec<(Finding, String)> =
-            nodes.flat_map(|node| self.findings(node).into_iter().map(|it| (it, node.label()))).collect();
-        all.sort_by(|one, other| (&one.0.check, &one.1).cmp(&(&other.0.check, &other.1)));
-        let warning = |same: &[(Finding, String)]| {
-            let (finding, name) = same.first()?;
-            let others = if same.len() > 1 { format!(" and {} more", same.len() - 1) } else { String::new() };
-            Some(finding.plan_warning(&format!("{name}{others}")))
-        };
-        all.chunk_by(|one, other| one.0.check == other.0.check).filter_map(warning).collect()
+    /// Returns a finding if something on `node` overrides a kubelet setting that the cluster file declares.
+    fn overridden_setting(cluster: &Cluster, node: &Node) -> Option<Finding> {
+        let overrides = Some(&node.preflight.as_ref()?.kubelet_overrides).filter(|it| !it.is_empty())?;
+        let settings = &cluster.configuration.published.settings;
+        let mut declared = settings.pools.get(&node.placement()?.pool).into_iter().chain([&settings.kubelet]);
+        let seen = declared.find_map(|fields| kubelet_overrides::conflicts(overrides, &Value::Null, fields))?;
+        Some(Finding::warning("KubeletOverridden", &seen, kubelet_overrides::FIX))
     }
 
     /// Returns a finding if a kubelet is newer than every API server, which Kubernetes' version skew

@@ -213,7 +213,12 @@ fn hello() -> RecordHello {
         swap_on: true,
         ports_in_use: vec![6443],
         leftovers: vec!["/var/lib/etcd/member".into()],
-        findings: vec![Finding { check: "Swap".into(), message: "swapoff -a".into(), fatal: true }],
+        findings: vec![Finding {
+            check: "Swap".into(),
+            message: "swapoff -a".into(),
+            fatal: true,
+            ..Finding::default()
+        }],
         ..Preflight::default()
     };
     RecordHello { preflight, ..world::hello(&"n1".into(), world::facts(1)) }

@@ -111,7 +111,8 @@ fn cancelling_a_queued_reboot_keeps_the_cordon_of_an_earlier_drain() {
 fn required_reboot_is_an_operation() {
     let mut fleet = Fleet::new();
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
-    let required = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
+    let required =
+        Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false, ..Finding::default() };
     fleet.send_hello(&id(4), OLD, |hello| hello.preflight.findings.push(required));
     fleet.run_to(&id(4), JobKind::Reboot);
     assert!(newest(&fleet.world, Kind::Reboot).is_pending(&id(4)));

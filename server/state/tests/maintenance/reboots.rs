@@ -112,7 +112,7 @@ fn next_control_plane_is_not_rebooted_until_all_etcd_members_are_healthy() {
 #[test]
 fn node_that_keeps_requiring_a_reboot_is_rebooted_at_most_every_12_hours() {
     let mut fleet = Fleet::new();
-    let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
+    let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false, ..Finding::default() };
     fleet.send_hello(&id(4), OLD, |hello| hello.preflight.findings.push(finding));
     fleet.run();
     assert_eq!(fleet.done, []);
@@ -242,7 +242,7 @@ fn node_not_ready_after_reboot_stays_cordoned() {
 fn user_can_cancel_an_automatic_reboot_and_skip_a_worker_that_is_stuck_rebooting() {
     let mut fleet = Fleet::new();
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
-    let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
+    let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false, ..Finding::default() };
     fleet.send_hello(&id(5), OLD, |hello| hello.preflight.findings.push(finding));
     fleet.begin_cycle(&id(5));
     fleet.world.done(ask(NodeAction::Uncordon, &id(5)));

@@ -112,8 +112,6 @@ fn findings_include_a_kubelet_that_is_too_new_and_omit_ignored_checks() {
     fleet.report(4, NEW, &["Swap"]);
     fleet.report(5, "v1.36.9", &["Swap"]);
     assert_eq!([fleet.failing_checks(4), fleet.failing_checks(5)], [vec!["Swap", "KubeletTooNew"], vec!["Swap"]]);
-    let warnings = fleet.world.state.plan_warnings(fleet.world.state.nodes.values());
-    assert!(matches!(&warnings[..], [_, swap] if swap.contains("and 1 more")), "{warnings:?}");
     fleet.configure(|spec| spec.kubeadm.join = json!({ "nodeRegistration": { "ignorePreflightErrors": ["swap"] } }));
     assert_eq!(fleet.failing_checks(5), [""; 0]);
 }

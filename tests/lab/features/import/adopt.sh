@@ -5,13 +5,17 @@
 # The import must print a cluster file that describes the cluster, and the control plane and the worker must be adopted without a
 # restart of any container. The sections then manage the cluster:
 #
+#   idle           Muster sends few requests, and starts no Pod.
 #   snapshot       An etcd snapshot is taken.
 #   renewal        The certificates are renewed.
 #   configuration  An API server flag and a kubelet setting are added. The existing ones stay.
 #   upgrade        Both nodes are upgraded to 1.34.3.
+#   rotation       The CAs are rotated.
 #   endpoint       The cluster gains a controlPlaneEndpoint: a load balancer.
+#
+# The adoption, the upgrade and the rotation must cause no warning event, and no problem other than a notice.
 set -euo pipefail
-SECTIONS=(snapshot renewal configuration upgrade endpoint) TO=1.34.3
+SECTIONS=(idle snapshot renewal configuration upgrade rotation endpoint) TO=1.34.3
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/../../sections.sh"
 K8S_LAB=$(dirname "$0")/../../../../target/lab/1.33.4
@@ -44,11 +48,22 @@ apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: $KUBERNETES
 networking: { podSubnet: 10.244.0.0/16 }
-apiServer: { extraArgs: [{ name: event-ttl, value: 3h }] }
+apiServer:
+  extraArgs:
+    - { name: event-ttl, value: 3h }
+    - { name: audit-policy-file, value: /var/lib/audit/policy.yaml }
+    - { name: audit-log-path, value: /var/lib/audit/log }
+  extraVolumes: [{ name: audit, hostPath: /var/lib/audit, mountPath: /var/lib/audit }]
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 maxPods: 99
+END
+  node exec n1 install -D -m 600 /dev/stdin /var/lib/audit/policy.yaml <<'END'
+apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [ResponseStarted, ResponseComplete]
+rules: [{ level: Metadata }]
 END
   run_kubeadm n1 init --config /root/kubeadm.yaml
   kubectl apply -f - <"$WORK/network-plugin.yaml" >/dev/null
@@ -67,15 +82,34 @@ check_original_settings() {
   check "the cluster still has no controlPlaneEndpoint" "$(count controlPlaneEndpoint config_map kubeadm-config)" 0
 }
 
-adopt() {
-  local before
-  before=$(containers; config_map_versions)
+# Runs a command, and samples the status every second until 20 s after it. A user's pending decision is no fault.
+check_quiet() { # DESCRIPTION COMMAND…
+  local since sampler
+  since=$(muster events -o json | jq '[.items[]?.sequence | tonumber] | max // 0')
+  while :; do muster status -o json 2>/dev/null | jq -c .verdict || true; sleep 1; done >"$WORK/samples" &
+  sampler=$!
+  "${@:2}"
+  sleep 20
+  kill "$sampler"
+  echo "$(wc -l <"$WORK/samples") samples:"
+  jq -r '.sentence' "$WORK/samples" | uniq -c
+  check "$1 causes no problem" "$(jq -r '.problems[]? | select(.severity | IN("notice", "decide") | not) | "\(.what): \(.reason)"' "$WORK/samples" | sort -u)" ""
+  check "$1 causes no warning" \
+    "$(muster events -o json | jq -r --argjson since "$since" '.items[] | select(.type == "Warning" and (.sequence | tonumber) > $since) | "\(.reason): \(.message)"')" ""
+}
+
+install_server() {
   commands_in README.md 'Adopt your kubeadm cluster' >"$WORK/readme-commands"
   check "the guide has all of the README's commands" "$(grep -vxFf <(sed 's/^ *//' "$TOP/$GUIDE") "$WORK/readme-commands")" ""
   allow_ssh n1 n2
   serve_release
   add_repository s1 apt
   commands_in $INSTALLATION 'Install and start' | type_on s1
+}
+
+adopt() {
+  local before
+  before=$(containers; config_map_versions)
   follow_guide 'Import the cluster'
   node exec s1 cat /root/cluster.yaml >"$WORK/imported.yaml"
   cat "$WORK/imported.yaml"
@@ -93,6 +127,17 @@ adopt() {
   check_succeeds "the cluster matches the file" wait_until_ready 2m
   check_no_drift
   check "no container or kubelet was restarted, and no ConfigMap changed" "$(diff <(echo "$before") <(containers; config_map_versions; echo))" ""
+}
+
+test_idle() {
+  local first seconds=60
+  sleep 30
+  first=$(node exec n1 sh -c 'wc -l </var/lib/audit/log')
+  sleep $seconds
+  node exec n1 tail -n "+$((first + 1))" /var/lib/audit/log | jq -c 'select(.userAgent // "" | test("^muster"))' >"$WORK/requests"
+  jq -r '"\(.verb) \(.requestURI | sub("\\?.*"; ""))"' "$WORK/requests" | sort | uniq -c | sort -rn
+  check "Muster sends at most 2.5 requests per second" "$(jq -s "length > 0 and length / $seconds <= 2.5" "$WORK/requests")" true
+  check "it changes nothing" "$(jq -r 'select(.verb | IN("get", "list", "watch") | not) | .requestURI' "$WORK/requests")" ""
 }
 
 test_snapshot() {
@@ -123,11 +168,22 @@ test_configuration() {
 
 test_upgrade() {
   files
-  begin
-  until_done 10
-  check "both kubelets are new when Muster reports success" "$(count " v$TO\$" kubectl get nodes --no-headers)" 2
+  run_upgrade() {
+    begin
+    until_done 10
+    check "both kubelets are new when Muster reports success" "$(count " v$TO\$" kubectl get nodes --no-headers)" 2
+  }
+  check_quiet "the upgrade" run_upgrade
   check_original_settings
   check_no_drift
+}
+
+test_rotation() {
+  local before
+  before=$(served_certificate n1 -serial)
+  check_quiet "the rotation" muster cluster rotate-ca lab --yes --timeout 12m
+  check "the API server serves a new certificate" "$(has_new_serial "$before")" yes
+  refresh_observer
 }
 
 test_endpoint() {
@@ -145,7 +201,8 @@ test_endpoint() {
 section "a cluster that plain kubeadm creates"
 create_cluster
 section "import and adoption"
-adopt
+install_server
+check_quiet "the adoption" adopt
 start_balancer
 run_sections
 if is_selected upgrade; then verify_upgraded ''; else verify_cluster 1 1; fi

@@ -7,12 +7,17 @@
 #   mirror           A mirror that would break pulls stops at the first node.
 #   canary           Host and kubelet settings that break DNS, Services or `kubectl logs` are rolled back at the first node.
 #   overrides        A kubelet setting that a flag, another file or an edited unit overrides is refused or rolled back.
-#   resolver         The status names a resolver file that a node lacks.
+#   patch-canary     A package that breaks Services after its reboot stops the patch at the first node.
+#   manifest-copy    A scheduler flag that a copy of the manifest hides is rolled back.
+#   boot             A sysctl that a file would override at the next boot is refused, and is reported if that file comes later.
+#   resolver         A node gets the resolver file of systemd-resolved that it inherits, and the status names any other that it lacks.
+#   nodes            The status quotes why the API server does not reach a kubelet, and why Pods get no sandbox.
+#   replaced-dns     A DNS Service under the name coredns is observed.
 #   kubelet-client   An API server whose kubelet client certificate has no group, as newer kubeadm issues it, still serves logs.
 #   static-pod       A static Pod that mounts admin.conf gets the renewed one.
 #   serving          With serverTLSBootstrap, nodes without a declared address serve logs, and a node that would not is named.
 STANDING_CLUSTER=small
-SECTIONS=(stale-lists automatic-patch mirror canary overrides resolver kubelet-client static-pod serving)
+SECTIONS=(stale-lists automatic-patch patch-canary mirror canary overrides manifest-copy boot resolver nodes replaced-dns kubelet-client static-pod serving)
 # shellcheck source=tests/lab/apt-helpers.sh
 . "$HERE/apt-helpers.sh"
 
@@ -57,6 +62,25 @@ test_automatic-patch() {
   check_succeeds "the problem is gone" wait_until_healthy 60
   revert_file
   apply_file --yes
+}
+
+test_patch-canary() {
+  local name updated
+  publish_update lab-harm
+  install -D -m 644 /dev/stdin "$WORK/tree/usr/lib/systemd/system/lab-harm.service" <<<'[Service]
+ExecStart=sh -c "while sleep 1; do echo 0 >/proc/sys/net/bridge/bridge-nf-call-iptables; done"
+[Install]
+WantedBy=multi-user.target'
+  maintainer_script postinst <<<'systemctl enable lab-harm; touch /run/reboot-required'
+  deb_package lab-security lab-harm 3; publish lab-security
+  check_fails "the patch stops" muster node patch --pool worker --security --yes --timeout 8m
+  check_output 'since the update, .*a Service with an endpoint on the same node fails'
+  check "only one worker has the package" "$({ installed n2 lab-harm; echo; installed n3 lab-harm; } | sort | xargs)" "1 3"
+  updated=$(cordoned)
+  on "$updated" 'systemctl disable --now lab-harm; echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables'
+  for name in n2 n3; do on "$name" 'dpkg --purge lab-harm'; done
+  cancel_operation patch
+  muster node uncordon "$updated"
 }
 
 pull() { # NODE IMAGE
@@ -139,14 +163,99 @@ test_overrides() {
   muster node retry n2
   wait_until_ready
   for name in n2 n3; do check_eventually 30 "the kubelet of $name runs with the new value" 200 kubelet_setting "$name" maxPods; done
+  check "the agent has read that from /configz" "$(count '/configz has the new settings' muster logs n3 | sed 's/^[1-9].*/yes/')" yes
+  on n2 'echo KUBELET_EXTRA_ARGS=--max-pods=120 >/etc/default/kubelet; systemctl restart kubelet'
+  require 60 "the status names a later override" status_matches 'maxPods is overridden by --max-pods in /etc/default/kubelet'
+  on n2 'echo >/etc/default/kubelet; systemctl restart kubelet'
+}
+
+test_manifest-copy() {
+  # The kubelet keeps one Pod of each name, and reads the files in the order of their names.
+  on n1 'cd /etc/kubernetes/manifests; cp kube-scheduler.yaml kube-scheduler.bak; cp kube-scheduler.yaml kube-scheduler.yaml.bak'
+  edit_spec 'flag("scheduler"; "profiling"; "false")'
+  check_fails "the rollout stops" apply_file --yes --wait --timeout 6m
+  check_output 'kube-scheduler runs with another --profiling than /etc/kubernetes/manifests/kube-scheduler.yaml has' 'previous files were restored'
+  on n1 'rm /etc/kubernetes/manifests/*.bak'
+  muster node retry n1
+  wait_until_ready
+  check "the scheduler has the flag once the copies are gone" "$(flag_of n1 kube-scheduler profiling)" false
+}
+
+test_boot() {
+  local name file=/etc/sysctl.d/zz-site.conf
+  for name in n2 n3; do on "$name" "echo net.core.somaxconn=100 >$file; systemctl restart muster-agent"; done
+  edit_spec 'pool("worker"; .host.sysctls = { "net.core.somaxconn": 888 })'
+  refused_nodes() { { apply_file --dry-run 2>&1 || true; } | grep -oP "lost at the next boot on \K\w+(?=.*$file)" | xargs; }
+  check_eventually 60 "the plan names both workers and the file" "n2 n3" refused_nodes
+  for name in n2 n3; do on "$name" "rm $file"; done
+  check_eventually 60 "the plan names none once the files are gone" "" refused_nodes
+  roll_out
+  on n3 "echo net.core.somaxconn=100 >$file"
+  require 60 "the status names a file that comes later" status_matches "$file would override the sysctl net.core.somaxconn"
+  on n3 "rm $file"
+  revert_file
+  roll_out
+}
+
+start_pod() { # NODE NAME
+  kubectl run "$2" --image "$(tools_image)" --overrides "{\"spec\":{\"nodeName\":\"$1\"}}" --command -- sh -c 'sleep 3600'
+}
+check_pod_starts() { # NODE DESCRIPTION
+  start_pod "$1" new
+  check_succeeds "$2" kubectl wait pod/new --for condition=Ready --timeout 90s
+  kubectl delete pod new --now
+}
+
+test_nodes() {
+  local rule='INPUT -p tcp --dport 10250 ! -i lo -j REJECT --reject-with tcp-reset' plugin
+  plugin=$(on n2 'realpath /opt/cni/bin/host-local')
+  on n3 "iptables -I $rule; ss -K sport = :10250 >/dev/null || systemctl restart kubelet"
+  printf '#!/bin/sh\necho %q\nexit 1\n' '{ "code": 11, "msg": "no address is left" }' | on n2 "mv $plugin /root/host-local; install /dev/stdin $plugin"
+  start_pod n2 waiting
+  require 90 "the status quotes the API server's error" status_matches 'API server on n1 does not reach the kubelet of n3: .*refused'
+  require 150 "the status quotes the kubelet's error" status_matches 'Pod default/waiting gets no sandbox on n2: .*no address is left'
+  check "each is a condition" "$(condition KubeletsReachable) $(condition PodSandboxesReady)" "False/Failing False/SandboxFailed"
+  on n3 "iptables -D $rule"
+  on n2 "mv /root/host-local $plugin"
+  check_succeeds "both problems end with their causes" wait_until_healthy 120
+  kubectl delete pod waiting --now
+}
+
+test_replaced-dns() {
+  rename_service() { # OLD NEW
+    kubectl -n kube-system get service "$1" -o json | jq --arg name "$2" '.metadata |= { $name, namespace, labels }' >"$WORK/service.json"
+    kubectl -n kube-system delete service "$1"
+    kubectl create --field-manager kubeadm -f - <"$WORK/service.json"
+  }
+  rename_service kube-dns coredns
+  check_consistently 25 "the condition stays healthy" True/Ready condition DNSReady
+  kubectl -n kube-system scale deployment coredns --replicas 0
+  require 90 "the status reports its outage" status_matches 'Service coredns in kube-system has no ready endpoint'
+  kubectl -n kube-system scale deployment coredns --replicas 2
+  rename_service coredns kube-dns
+  check_eventually 90 "DNS is back" True/Ready condition DNSReady
 }
 
 test_resolver() {
+  local boot
   on n3 'cp /var/lib/kubelet/config.yaml /root/config.yaml
     sed -i /^resolvConf:/d /var/lib/kubelet/config.yaml
-    echo "resolvConf: /run/systemd/resolve/resolv.conf" >>/var/lib/kubelet/config.yaml; systemctl restart kubelet'
-  require 60 "the status names the file" status_matches 'resolvConf is /run/systemd/resolve/resolv.conf, which this machine lacks'
+    echo "resolvConf: /etc/site-resolv.conf" >>/var/lib/kubelet/config.yaml; systemctl restart kubelet'
+  require 60 "the status names the file" status_matches 'resolvConf is /etc/site-resolv.conf, which this machine lacks'
   on n3 'cp /root/config.yaml /var/lib/kubelet/config.yaml; systemctl restart kubelet'
+
+  muster node remove n3 --yes
+  # This is what kubeadm stores if the first control plane runs systemd-resolved.
+  kubectl -n kube-system get configmap kubelet-config -o json |
+    jq '.data.kubelet += "resolvConf: /run/systemd/resolve/resolv.conf\n"' | kubectl replace -f -
+  retry 60 waiting_id n3
+  muster node approve "$(waiting_id n3)" --pool worker --name n3 --yes
+  check_succeeds "a worker without systemd-resolved joins" muster wait node/n3 --for phase=Ready --timeout 4m
+  check "with the inherited setting" "$(kubelet_setting n3 resolvConf)" /run/systemd/resolve/resolv.conf
+  boot=$(boot_id n3)
+  muster node reboot n3 --yes --timeout 5m
+  check "it has rebooted" "$(has_rebooted n3 "$boot")" yes
+  check_pod_starts n3 "it starts a Pod after the reboot"
 }
 
 test_kubelet-client() {

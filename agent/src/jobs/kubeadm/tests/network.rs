@@ -50,8 +50,8 @@ async fn assert_each_warns(table: &[Row]) {
         change(&host, &mut requirements);
         let report = host.preflight(&requirements).await;
         let finding = found(&report, check, &[]);
-        let (seen, to_do) = finding.message.split_once(". Fix: ").unwrap();
-        assert!(seen.contains(value) && to_do.contains(fix) && !finding.message.contains("pa55"), "{finding:?}");
+        let (seen, to_do) = (&finding.message, &finding.fix);
+        assert!(seen.contains(value) && to_do.contains(fix) && !format!("{finding:?}").contains("pa55"), "{finding:?}");
         assert_eq!((finding.fatal, report.findings.len()), (false, 1), "{report:#?}");
         requirements.ignored.push((*check).to_owned());
         assert_eq!(host.preflight(&requirements).await.findings, [], "ignorePreflightErrors silences it");

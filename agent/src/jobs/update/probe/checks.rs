@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
+use muster_model::drift::DNS_NAMES;
 use muster_model::maintenance::gates::{KUBELET_ERRORS_ANNOTATION, PEER_PORT, PROBE_NAMESPACE, peer_service};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -45,9 +46,15 @@ impl fmt::Display for Check {
 }
 
 impl Check {
-    /// Describes `outcome` if it is a failure.
-    pub(super) fn failure(&self, outcome: &Outcome) -> Option<String> {
-        if let Outcome::Failed(why) = outcome { Some(format!("{self} fails: {why}")) } else { None }
+    /// Describes the `outcome` of a check that passed before the update, unless it has passed again.
+    pub(super) fn failure(&self, outcome: Option<&Outcome>) -> Option<String> {
+        match outcome {
+            Some(Outcome::Passed) => None,
+            Some(Outcome::Failed(why)) => Some(format!("{self} fails: {why}")),
+            // The scheduler may have moved the other nodes' replicas here, which says nothing about this node.
+            Some(Outcome::Impossible(_)) => None,
+            None => Some(format!("{self} cannot be tested, because Muster's leader does not reach that API server")),
+        }
     }
 }
 
@@ -139,13 +146,22 @@ impl Upgrade<'_> {
     /// Addresses an endpoint of the DNS Service directly, because the Service may choose one on this node.
     async fn remote_pod_request(&self, resolver: Result<&Resolver, Outcome>) -> Result<PodRequest, Outcome> {
         // A kubelet may not read EndpointSlices.
-        let endpoints = self.probed_object("kube-system", "endpoints", "kube-dns").await?.unwrap_or_default();
-        let mut ready = api::items(&endpoints["subsets"]).iter().flat_map(|subset| api::items(&subset["addresses"]));
-        let remote =
-            ready.find(|it| it["nodeName"] != *self.job.node_name).and_then(|it| it["ip"].as_str()?.parse().ok());
-        let address =
-            remote.ok_or_else(|| Outcome::Impossible("no other node has an endpoint of kube-dns".to_owned()))?;
-        Ok(resolver?.lookup_at(address))
+        let mut endpoints = None;
+        for name in DNS_NAMES {
+            if endpoints.is_none() {
+                endpoints = self.probed_object("kube-system", "endpoints", name).await?;
+            }
+        }
+        let endpoints = endpoints.unwrap_or_default();
+        let remote = |list: &str| {
+            let mut all = api::items(&endpoints["subsets"]).iter().flat_map(|subset| api::items(&subset[list]));
+            all.find(|it| it["nodeName"] != *self.job.node_name).and_then(|it| it["ip"].as_str()?.parse().ok())
+        };
+        match (remote("addresses"), remote("notReadyAddresses")) {
+            (Some(address), _) => Ok(resolver?.lookup_at(address)),
+            (None, Some(_)) => Err(Outcome::Failed("no DNS Pod on another node is Ready".to_owned())),
+            (None, None) => Err(Outcome::Impossible("no other node has a DNS Pod".to_owned())),
+        }
     }
 }
 

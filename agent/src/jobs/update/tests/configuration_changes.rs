@@ -125,9 +125,9 @@ pub(super) async fn report(host: &Arc<Scripted>) -> Preflight {
     Box::pin(kubeadm.preflight(JoinProgress { joined: true, begun: true })).await
 }
 
-fn add_flag_by_hand(host: &Scripted, flag: &str) {
+fn set_command_by_hand(host: &Scripted, words: &[&str]) {
     let mut pod: Value = serde_json::from_str(&mk_manifest(API.name, OLD)).unwrap();
-    pod["spec"]["containers"][0]["command"] = json!([flag]);
+    pod["spec"]["containers"][0]["command"] = json!(words);
     host.world().write(&API.manifest(), &pod.to_string());
 }
 
@@ -215,7 +215,7 @@ async fn kubelet_change_applies_the_pool_patch_and_flags_without_restarting_stat
 #[tokio::test(start_paused = true)]
 async fn upgrade_fails_on_local_changes_unless_told_to_overwrite_them_and_then_backs_up_the_files() {
     let (host, target) = mk_adopted();
-    add_flag_by_hand(&host, "--oidc-client-id=kubernetes");
+    set_command_by_hand(&host, &["--oidc-client-id=kubernetes"]);
     host.world().write(SETTINGS, "maxPods: 250");
     assert_eq!(report(&host).await.drift.len(), 2);
     for (kind, words) in
@@ -238,7 +238,7 @@ async fn upgrade_fails_on_local_changes_unless_told_to_overwrite_them_and_then_b
 #[tokio::test(start_paused = true)]
 async fn manually_added_flag_stops_being_drift_without_a_restart_once_the_configuration_sets_it() {
     let (host, _) = mk_adopted();
-    add_flag_by_hand(&host, "--profiling=false");
+    set_command_by_hand(&host, &[API.name, "--profiling=false"]);
     let cluster = json!({ "apiServer": { "extraArgs": [{ "name": "profiling", "value": "false" }] } });
     Generation { number: 1, cluster, ..Generation::default() }.run(&host, UpdateControlPlane).await.unwrap();
     assert!(take_signals(&host).is_empty() && report(&host).await.drift.is_empty());
@@ -362,7 +362,7 @@ async fn update_removes_only_the_encryption_keys_that_its_job_lists_as_cleared()
 async fn overwriting_drift_never_removes_an_encryption_key_that_was_added_by_hand() {
     let (host, target) = mk_adopted();
     host.world().write(KEYS, &mk_keys(&["a", "identity"]));
-    add_flag_by_hand(&host, &format!("--encryption-provider-config={KEYS}"));
+    set_command_by_hand(&host, &[&format!("--encryption-provider-config={KEYS}")]);
     let upgrade = execute(&host, UpdateControlPlane, &Target { overwrite_drift: true, ..target }).await;
     let other_keys = Generation { overwrite_drift: true, ..Generation::with_keys(1, &["identity", "b"]) };
     for failure in [upgrade.unwrap_err(), other_keys.run(&host, UpdateControlPlane).await.unwrap_err()] {

@@ -11,11 +11,11 @@ use crate::instruction::PayloadFile;
 
 /// The address of the scripted machine's own API server.
 const OWN: &str = "192.0.2.11:6443";
-const FORMER: &str = "old.site.example:6443";
+pub(super) const FORMER: &str = "old.site.example:6443";
 const NEXT: &str = "192.0.2.100:6443";
 
 /// Creates a node whose kubeconfigs, given by their names without `.conf`, have these servers.
-fn mk_node(servers: &[(&str, &str)]) -> Arc<Scripted> {
+pub(super) fn mk_node(servers: &[(&str, &str)]) -> Arc<Scripted> {
     let (host, _) = mk_machine(servers.len() > 1);
     for (name, server) in servers {
         let text = format!(
@@ -32,7 +32,7 @@ fn server(host: &Scripted, name: &str) -> String {
 }
 
 /// Runs a job of the generation that replaces the endpoint `former` with [`NEXT`].
-async fn switch(host: &Arc<Scripted>, kind: JobKind, former: &str) -> Result<(), Failure> {
+pub(super) async fn switch(host: &Arc<Scripted>, kind: JobKind, former: &str) -> Result<(), Failure> {
     let node = NodeConfiguration { endpoint: NEXT.to_owned(), ..NodeConfiguration::default() };
     let change = ConfigurationChange { node, former_endpoints: [former.to_owned()].into(), ..Default::default() };
     let content = Zeroizing::new(json!(change).to_string().into_bytes());

@@ -13,14 +13,16 @@ use muster_model::Cause;
 use muster_model::etcd::{EtcdReport, MemberReport, MemberStatus};
 use serde_json::{Value, json};
 use tokio::time::Instant;
+use zeroize::Zeroizing;
 
 use super::stock_machine::StockMachine;
 use crate::clients::ClusterHost;
-use crate::clients::api::{self, Request, Response};
+use crate::clients::api::{self, KubeletListener, Request, Response};
 use crate::clients::etcd::EtcdError;
 use crate::host::static_pods::PODS;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PodProcess, Volume};
-use crate::jobs::configuration::render::CONFIG;
+use crate::jobs::configuration::manifest::parse;
+use crate::jobs::configuration::render::{CONFIG, name_and_tag};
 use crate::jobs::kubeadm;
 use crate::jobs::update::binaries::PARTIAL;
 use crate::report::{EtcdMembers, Failure};
@@ -72,7 +74,8 @@ fn render_manifest(name: &str, cluster: &Value, kubeadm: &str) -> String {
     }
     if let Some(flags) = fields["extraArgs"].as_array() {
         let word = |flag: &Value| format!("--{}={}", api::text(&flag["name"]), api::text(&flag["value"]));
-        pod["spec"]["containers"][0]["command"] = flags.iter().map(word).collect();
+        pod["spec"]["containers"][0]["command"] =
+            [api::text(&pod["spec"]["containers"][0]["name"])].into_iter().chain(flags.iter().map(word)).collect();
     }
     if let Some(volumes) = fields["extraVolumes"].as_array() {
         let mount = |it: &Value| json!({ "name": it["name"], "mountPath": it["mountPath"] });
@@ -82,6 +85,25 @@ fn render_manifest(name: &str, cluster: &Value, kubeadm: &str) -> String {
         pod["spec"]["volumes"] = volumes.iter().map(volume).collect();
     }
     pod.to_string()
+}
+
+/// A part of the machine that reports success without an effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Deaf {
+    /// A pulled image is gone at once.
+    Runtime,
+    /// The static Pods start with the flags and the etcd version that they had at first.
+    Manifests,
+    /// A static Pod's process survives each signal.
+    Signals,
+    /// The kubelet ignores its files.
+    Kubelet,
+    /// Another unit than `kubelet.service` runs the kubelet.
+    Systemd,
+    /// Each sysctl becomes 0.
+    Kernel,
+    /// The version of the package `fix` stays 1.
+    Apt,
 }
 
 #[derive(Default)]
@@ -104,6 +126,8 @@ pub(super) struct World {
     /// Whether the Node has the CRI socket annotation.
     pub(super) has_socket: bool,
     pub(super) has_proxy: bool,
+    /// The tool that has installed kube-proxy instead of kubeadm.
+    pub(super) proxy_installer: Option<&'static str>,
     /// A command-line substring that makes commands fail, and the error line they print.
     pub(super) refusal: Option<(&'static str, &'static str)>,
     /// A substring of an argument that makes commands slow, and the time that each of them takes.
@@ -159,6 +183,12 @@ pub(super) struct World {
     /// How often the running kubelet has started each static Pod again. `None` if no Pod may be
     /// terminated while the kubelet runs.
     pub(super) restarts_in_place: Option<BTreeMap<&'static str, i32>>,
+    /// How often each static Pod was ended while the kubelet was stopped.
+    pub(super) stops: BTreeMap<&'static str, i32>,
+    /// How often the kubelet has started, which is also its process ID.
+    pub(super) kubelet_starts: i32,
+    /// What accepts its commands, but does not carry them out.
+    pub(super) deaf: Option<Deaf>,
     /// The modification time of the files that are written next. Processes have started at 0.
     pub(super) clock_ms: u64,
     pub(super) written_ms: BTreeMap<String, u64>,
@@ -196,6 +226,7 @@ impl World {
         let crashes = |text: &str| crashes_on.is_some_and(|part| text.contains(part));
         let is_broken = !self.broken.is_empty() && (self.broken == version || settings.ends_with(&self.broken));
         let starts = !version.is_empty() && !settings.is_empty() && !is_broken && !crashes(&settings);
+        self.kubelet_starts += i32::from(self.kubelet.is_none());
         self.kubelet = self.kubelet.take().or(starts.then_some(version));
         self.kubelet_failed_at = self.kubelet.is_none().then(Instant::now);
         self.crashing.clear();
@@ -304,6 +335,11 @@ impl World {
         Ok(String::new())
     }
 
+    fn proxy(&self) -> Value {
+        let managers = [self.proxy_installer.unwrap_or("kubeadm"), "kube-controller-manager"];
+        json!({ "metadata": { "managedFields": managers.map(|it| json!({ "manager": it })) } })
+    }
+
     /// Serves an API request; `None` for an object that does not exist.
     fn api(&mut self, Request { method, path, body }: &Request) -> Option<Value> {
         let name = path.rsplit('/').next().unwrap();
@@ -323,7 +359,7 @@ impl World {
                 }
                 Some(lease.clone())
             }
-            ("GET", "kube-proxy") => self.has_proxy.then(|| json!({})),
+            ("GET", "kube-proxy") => self.has_proxy.then(|| self.proxy()),
             ("GET", "kubeadm-config") => {
                 let mut config = self.cluster.clone();
                 json_patch::merge(
@@ -399,7 +435,14 @@ impl World {
             ("kubeadm", _) => return self.kubeadm(&version, words),
             ("kubelet", _) | ("kubectl", ["version", ..]) => return Ok(format!("Version: {version}")),
             ("kubectl", _) => panic!("an upgrade must not need kubectl: {line}"),
+            ("systemctl", ["stop" | "restart", ..]) if self.deaf == Some(Deaf::Systemd) => {}
             ("systemctl", ["stop", ..]) => self.kubelet = None,
+            ("systemctl", ["restart", "kubelet"]) => self.kubelet_starts += 1,
+            ("sh", [.., value, path]) => self.write(path, if self.deaf == Some(Deaf::Kernel) { "0" } else { value }),
+            ("env", [.., "--show", _]) => {
+                return Ok(format!("fix:all {} ii", if self.deaf == Some(Deaf::Apt) { 1 } else { 2 }));
+            }
+            ("env", [.., "--compare-versions", _, _, _]) => return Err(String::new()),
             ("systemctl", ["is-active", ..]) => return self.kubelet.clone().ok_or_else(String::new),
             ("systemctl", ["start", ..]) => self.start_kubelet(),
             ("systemctl", ["show", ..]) => {
@@ -503,20 +546,36 @@ impl Host for Scripted {
         let running = programs.iter().filter(|program| self.world().running.contains_key(**program));
         let pid = |program: &&'static str| {
             let world = self.world();
-            let restarts = world.restarts_in_place.as_ref().and_then(|all| all.get(program)).unwrap_or(&0);
+            let restarts = world.restarts_in_place.as_ref().and_then(|all| all.get(program)).unwrap_or(&0)
+                + world.stops.get(program).unwrap_or(&0);
             world.running[program].bytes().zip(1_i32..).map(|(byte, at)| i32::from(byte) * at).sum::<i32>() + restarts
         };
         running.map(|program| PodProcess { program, pid: pid(program), started_ms: 0 }).collect()
+    }
+    fn process_words(&self, pid: i32, _: &str) -> Option<Zeroizing<Vec<String>>> {
+        let pod = PODS.into_iter().find(|pod| pod.process(self).is_some_and(|it| it.pid == pid))?;
+        let world = self.world();
+        let manifest: Value = serde_json::from_str(&world.file(&pod.manifest())).unwrap_or_default();
+        let words = api::items(&manifest["spec"]["containers"][0]["command"]).iter().map(api::text);
+        let is_loaded = |word: &String| world.deaf != Some(Deaf::Manifests) || !word.starts_with("--");
+        Some(Zeroizing::new(words.filter(is_loaded).collect()))
+    }
+    fn process_id(&self, program: &str) -> Option<i32> {
+        let world = self.world();
+        (program == "kubelet" && world.kubelet.is_some()).then_some(world.kubelet_starts)
     }
     /// Simulates a signal. The API server has open watches, so it survives SIGTERM.
     fn end_pod_process(&self, process: &PodProcess, kill: bool) -> io::Result<()> {
         let mut world = self.alive()?;
         world.calls.push(format!("{} {}", if kill { "KILL" } else { "TERM" }, process.program));
-        if world.kubelet.is_some() {
+        if world.deaf == Some(Deaf::Signals) {
+            return Ok(());
+        } else if world.kubelet.is_some() {
             let restarts = world.restarts_in_place.as_mut().expect("the kubelet would start it again");
             *restarts.entry(process.program).or_default() += 1;
         } else if kill || process.program != "kube-apiserver" {
             world.running.remove(process.program);
+            *world.stops.entry(process.program).or_default() += 1;
         }
         Ok(())
     }
@@ -554,7 +613,9 @@ impl Host for Scripted {
         if let Some((_, error_text)) = world.refusal.filter(|(part, _)| format!("PULL {image}").contains(part)) {
             return Err(io::Error::other(error_text));
         }
-        world.images.insert(image.to_owned());
+        if world.deaf != Some(Deaf::Runtime) {
+            world.images.insert(image.to_owned());
+        }
         Ok(())
     }
     fn port_in_use(&self, _: u16) -> bool {
@@ -566,7 +627,7 @@ impl Host for Scripted {
     fn unix_ms(&self) -> u64 {
         1_000_000 + self.world().jobs * 1000
     }
-    async fn run(&self, call: Call, _: OnLine<'_>) -> io::Result<Output> {
+    async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
         if call.arguments.last().is_some_and(|url| url.ends_with("endless")) {
             self.world().write(PARTIAL, "");
             for _ in 0..1000 {
@@ -594,6 +655,7 @@ impl Host for Scripted {
             .map_or_else(|| world.run(call.program, &words, &line), |(_, error_text)| Err(error_text.to_owned()));
         let exit = Exit::Code(Some(i32::from(answer.is_err())));
         let lines: Vec<String> = answer.unwrap_or_else(|error_text| error_text).lines().map(str::to_owned).collect();
+        lines.iter().for_each(|line| on_line(line));
         Ok(Output { exit, stdout: lines.clone(), lines })
     }
     async fn end_orphans(&self) {}
@@ -601,6 +663,11 @@ impl Host for Scripted {
 
 #[async_trait]
 impl ClusterHost for Scripted {
+    async fn kubelet_configuration(&self, _: &KubeletListener) -> Result<Response, String> {
+        let world = self.world();
+        let settings = if world.deaf == Some(Deaf::Kubelet) { json!({}) } else { parse(&world.file(SETTINGS)) };
+        Ok(Response { status: 200, body: json!({ "kubeletconfig": settings }).to_string().into() })
+    }
     async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {
         Ok(self.world().silent_members.clone())
     }
@@ -609,7 +676,12 @@ impl ClusterHost for Scripted {
             let status = MemberStatus { version: (*version).to_owned(), ..MemberStatus::default() };
             MemberReport { status: Some(status), ..MemberReport::default() }
         };
-        let members = self.world().etcd_versions.iter().map(member).collect();
+        let world = self.world();
+        let mut members: Vec<MemberReport> = world.etcd_versions.iter().map(member).collect();
+        if members.is_empty() {
+            let image = world.running.get("etcd").filter(|_| world.deaf != Some(Deaf::Manifests));
+            members.push(member(&image.map_or("3.5.21", |image| name_and_tag(image).1)));
+        }
         Ok(EtcdReport { has_quorum: true, members })
     }
     async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {

@@ -75,7 +75,12 @@ async fn bulk_adoption_skips_machines_that_do_not_already_run_their_approved_kub
     use muster_model::facts::{CLUSTER_MEMBER, Finding, MEMBER_MISMATCH, Preflight};
     let mut world = mk_world();
     for (id, check) in [("b1", CLUSTER_MEMBER), ("b2", MEMBER_MISMATCH), ("b3", "Swap")] {
-        let findings = vec![Finding { check: check.into(), message: format!("reported {check}"), fatal: true }];
+        let findings = vec![Finding {
+            check: check.into(),
+            message: format!("reported {check}"),
+            fatal: true,
+            ..Finding::default()
+        }];
         let mut node = mk_node(id, id, "Preflight");
         node.preflight = Some(Preflight { findings, ..Preflight::default() }.into());
         world.nodes.push(node);

@@ -4,6 +4,7 @@ use muster_proto::admin::v1::{
     Operation,
     operation::{Outcome, Target},
 };
+use muster_proto::admin::v1::{Problem, problem::Kind};
 
 use super::*;
 
@@ -36,7 +37,8 @@ async fn stopped_operation_fails_the_wait_unless_the_reason_is_transient() {
     for transient in [false, true] {
         let mut world = mk_ending(Outcome::Succeeded);
         let stopped = &mut world.operations[1];
-        (stopped.stopped, stopped.next, stopped.transient) = ("no cloth".into(), "fetch one".into(), transient);
+        let problem = Problem::of(Kind::MaintenanceStopped, "no cloth").with_fix(muster_proto::fix!["fetch one"]);
+        (stopped.stopped, stopped.transient) = (Some(problem), transient);
         let failure = Failure::new(Exit::Failed, "no cloth").with_next("fetch one");
         assert_eq!(
             run("operation wait op-1", world).await.outcome,

@@ -5,6 +5,7 @@ use muster_proto::admin::v1::{
     ApplyClusterResponse, ClusterConfiguration, ClusterMaintenance, NodeMaintenance, Operation, Rollout, RolloutPlan,
     node_maintenance::Step, operation::Outcome,
 };
+use muster_proto::admin::v1::{Problem, problem::Kind};
 
 use super::*;
 use muster_health::testing::{mk_condition, mk_conditions};
@@ -48,7 +49,7 @@ fn mk_running(plan: RolloutPlan) -> World {
 }
 
 fn disruptive() -> RolloutPlan {
-    RolloutPlan { disruptive: true, warnings: vec!["a warning".into()], ..RolloutPlan::default() }
+    RolloutPlan { disruptive: true, warnings: vec![Problem::of(Kind::Downtime, "a warning")], ..RolloutPlan::default() }
 }
 
 #[tokio::test]
@@ -83,7 +84,11 @@ async fn repeated_apply_needs_no_confirmation_while_its_rollout_runs() {
 async fn apply_blocked_by_drift_changes_nothing_and_prints_a_snippet_that_preserves_local_changes() {
     let (_directory, line) = mk_apply(b"");
     for option in ["--yes", "--dry-run"] {
-        let plan = RolloutPlan { blockers: vec!["w1 has drifted".into()], keep: KEEP.into(), ..disruptive() };
+        let plan = RolloutPlan {
+            blockers: vec![Problem::of(Kind::LocalChanges, "w1 has drifted")],
+            keep: KEEP.into(),
+            ..disruptive()
+        };
         let result = run(&format!("{line} {option}"), mk_running(plan)).await;
         let Failure { exit, message, .. } = result.failure();
         assert!(*exit == Exit::Invalid && message.contains("w1 has drifted") && message.ends_with(KEEP), "{message}");
@@ -146,16 +151,18 @@ async fn waiting_for_a_ready_cluster_shows_rollout_progress_and_fails_if_it_stop
         let mut world = mk_running(disruptive());
         let rollout = Some(Rollout { generation: 2, ..Rollout::default() });
         world.clusters[0].maintenance = Some(ClusterMaintenance { rollout, ..Default::default() });
-        let (stage, stopped, next) = (PROGRESS.into(), stopped.to_owned(), "muster node retry w1".to_owned());
+        let problem =
+            Problem::of(Kind::MaintenanceStopped, stopped).with_fix(muster_proto::fix!["" => "muster node retry w1"]);
+        let (stage, stopped) = (PROGRESS.into(), (!stopped.is_empty()).then_some(problem));
         let (id, r#type) = ("op-1".into(), "configuration-change".into());
-        world.operations = vec![Operation { id, r#type, stage, stopped, next, ..Operation::default() }];
+        world.operations = vec![Operation { id, r#type, stage, stopped, ..Operation::default() }];
         world
     };
     run_until("wait cluster/prod --for ready", world(""), |written| written.err().contains(PROGRESS)).await;
     assert_eq!(run("wait cluster/prod --for workers=0", world("")).await.outcome, Ok(Exit::Done));
 
     let stopped = run("wait cluster/prod --for ready", world("w1 failed")).await;
-    let expected = Failure::new(Exit::Failed, "w1 failed").with_next("muster node retry w1");
+    let expected = Failure::new(Exit::Failed, "w1 failed").with_next("`muster node retry w1`");
     assert_eq!(stopped.failure(), &expected);
 
     let mut cancelled = mk_running(disruptive());

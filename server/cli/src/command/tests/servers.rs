@@ -169,7 +169,7 @@ async fn raft_administration_commands_print_their_outcome() {
 
 #[tokio::test]
 async fn cli_warns_if_there_are_exactly_two_raft_voters() {
-    let warning = "2 voters are worse than one: if either is lost, the fleet stops; muster server promote";
+    let warning = "2 voters are worse than one: if either is lost, the fleet stops; to make another server a voter";
     assert!(run("server list", mk_servers()).await.err.starts_with(warning));
     let founded = || {
         let mut world = mk_servers();

@@ -1,7 +1,8 @@
 use std::net::Ipv4Addr;
 
-use super::super::Severity::{self, Problem, Warning};
+use super::super::Severity::{self, Broken, Notice};
 use super::*;
+use crate::doctor::topic;
 
 fn mk_host() -> Host {
     let port = |setting, port| Port { setting, address: (Ipv4Addr::UNSPECIFIED, port).into(), taken: None };
@@ -39,17 +40,17 @@ fn diagnose(change: impl FnOnce(&mut Host, &mut HostProbes)) -> Diagnosis {
     diagnosis
 }
 
-fn found(change: impl FnOnce(&mut Host, &mut HostProbes)) -> Vec<Finding> {
-    diagnose(change).findings
+fn found(change: impl FnOnce(&mut Host, &mut HostProbes)) -> Vec<Problem> {
+    diagnose(change).problems
 }
 
 /// Asserts that `change` produces exactly one finding, with this severity, description and fix.
 fn check(change: impl FnOnce(&mut Host, &mut HostProbes), severity: Severity, what: &str, fix: &str) {
     let findings = found(change);
     let [finding] = findings.as_slice() else { panic!("{what}: {findings:?}") };
-    assert_eq!((finding.severity, finding.what.as_str()), (severity, what));
-    assert!(finding.fix.contains(fix), "{finding:?}");
-    assert!(!finding.why.is_empty());
+    assert_eq!((finding.severity(), finding.what.as_str()), (severity, what));
+    assert!(finding.fix_line().contains(fix), "{finding:?}");
+    assert!(!finding.effects.is_empty());
 }
 
 #[test]
@@ -61,20 +62,20 @@ fn healthy_host_has_no_findings() {
 fn port_that_cannot_be_bound_is_reported_with_a_suggested_fix() {
     check(
         |host, _| host.ports.iter_mut().for_each(|port| port.taken = Some(ErrorKind::AddrInUse)),
-        Problem,
+        Broken,
         "in use by another process: port 9443 (enrolment), 9444 (nodes)",
-        "ss -ltnp shows which process; stop it, or give muster another port: [server.ports] in \
+        "ss -ltnp; stop it, or give muster another port: [server.ports] in \
          /etc/muster/server.toml",
     );
     check(
         |host, _| host.ports.iter_mut().for_each(|port| port.taken = Some(ErrorKind::AddrNotAvailable)),
-        Problem,
+        Broken,
         "0.0.0.0 is not an address of this host",
         "[server] listen",
     );
     check(
         |host, _| host.ports[0].taken = Some(ErrorKind::PermissionDenied),
-        Problem,
+        Broken,
         "only root may listen on port 9443 (enrolment)",
         "1024 or higher",
     );
@@ -95,7 +96,7 @@ fn failed_checks_on_the_health_endpoint_of_a_running_server_are_reported_as_prob
         runs("[+]seal ok")(host, probes);
         host.has_data = false;
     };
-    check(of_another, Problem, "in use by another process: port 9443 (enrolment)", "ss -ltnp");
+    check(of_another, Broken, "in use by another process: port 9443 (enrolment)", "ss -ltnp");
     for (line, about, fix) in [
         ("[-]seal failed: no key", "seal key", "restore the key"),
         ("[-]quorum failed: no key", "quorum", "systemctl start muster"),
@@ -103,8 +104,8 @@ fn failed_checks_on_the_health_endpoint_of_a_running_server_are_reported_as_prob
         ("[-]certificate failed: no key", "certificates", "port 9446"),
         ("[-]main-loop failed: no key", "server", "systemctl restart muster"),
     ] {
-        check(runs(line), Problem, "the server on this host reports: no key", fix);
-        assert_eq!(found(runs(line))[0].about, about);
+        check(runs(line), Broken, "the server on this host reports: no key", fix);
+        assert_eq!(found(runs(line))[0].subject, about);
     }
 }
 
@@ -112,27 +113,28 @@ fn failed_checks_on_the_health_endpoint_of_a_running_server_are_reported_as_prob
 fn problems_that_would_prevent_startup_are_reported_before_the_server_starts() {
     check(
         |host, _| host.refusal = Ok(Some("d has no log".into())),
-        Problem,
+        Broken,
         "d has no log",
         "follow the instructions in that message",
     );
-    check(|host, _| host.sealed = Ok(Some("wrong key".into())), Problem, "wrong key", "[seal]");
+    check(|host, _| host.sealed = Ok(Some("wrong key".into())), Broken, "wrong key", "[seal]");
     check(
         |host, _| host.missing_credential = Some("/etc/muster/seal-key.cred".into()),
-        Problem,
+        Broken,
         "/etc/muster/seal-key.cred is missing",
         "muster server init",
     );
     let lost = found(|host, _| (host.has_data, host.missing_credential) = (true, Some("/k.cred".into())));
     assert!(
-        lost.iter().any(|finding| finding.fix.ends_with("systemd-creds encrypt --name=seal-key seal.key /k.cred")),
+        lost.iter()
+            .any(|finding| finding.fix_line().ends_with("systemd-creds encrypt --name=seal-key seal.key /k.cred")),
         "{lost:?}"
     );
 }
 
 #[test]
 fn server_that_has_been_set_up_but_is_not_running_is_reported_as_a_problem() {
-    check(|host, _| host.has_data = true, Problem, "the server on this host is not running", "systemctl start muster");
+    check(|host, _| host.has_data = true, Broken, "the server on this host is not running", "systemctl start muster");
 }
 
 #[test]
@@ -163,22 +165,22 @@ fn skipped_checks_are_not_listed_as_completed() {
 fn data_disk_that_is_unsuitable_or_nearly_full_is_reported() {
     check(
         |host, _| host.disk.kind = Some(DiskKind::Memory),
-        Problem,
+        Broken,
         "/var/lib/muster is on an in-memory file system",
         "data_dir",
     );
     check(
         |host, _| host.disk.kind = Some(DiskKind::Network),
-        Warning,
+        Notice,
         "/var/lib/muster is on a network file system",
         "a local disk",
     );
     let free = |mib: u64| move |host: &mut Host, _: &mut HostProbes| host.disk.free_bytes = Some(mib << 20);
-    check(free(1000), Warning, "1000 MiB are free for /var/lib/muster", "free up space");
-    check(free(100), Problem, "100 MiB are free for /var/lib/muster", "free up space");
+    check(free(1000), Notice, "1000 MiB are free for /var/lib/muster", "free up space");
+    check(free(100), Broken, "100 MiB are free for /var/lib/muster", "free up space");
     check(
         |host, _| host.disk.sync = Ok(Duration::from_millis(40)),
-        Warning,
+        Notice,
         "an fsync in /var/lib/muster takes 40 ms",
         "SSD",
     );
@@ -188,13 +190,13 @@ fn data_disk_that_is_unsuitable_or_nearly_full_is_reported() {
 fn advertised_name_must_resolve_to_non_loopback_address() {
     check(
         |_, probes| probes.advertised = Err("no such name".into()),
-        Problem,
+        Broken,
         "boot.prod does not resolve: no such name",
         "DNS record",
     );
     check(
         |_, probes| probes.advertised = Ok(vec![Ipv4Addr::new(127, 0, 1, 1).into()]),
-        Warning,
+        Notice,
         "others can't reach boot.prod: it resolves to a loopback address",
         "/etc/hosts",
     );
@@ -202,11 +204,11 @@ fn advertised_name_must_resolve_to_non_loopback_address() {
 
 #[test]
 fn unsynchronized_clock_and_low_file_limit_are_reported() {
-    check(|host, _| host.clock_is_set = Some(false), Warning, "no time server sets this host's clock", "set-ntp true");
+    check(|host, _| host.clock_is_set = Some(false), Notice, "no time server sets this host's clock", "set-ntp true");
     assert_eq!(found(|host, _| host.clock_is_set = None), [], "nobody could say");
     check(
         |host, _| host.open_files = Some(1024),
-        Warning,
+        Notice,
         "a server started from this shell is limited to 1024 open files",
         "ulimit -n",
     );
@@ -216,8 +218,8 @@ fn unsynchronized_clock_and_low_file_limit_are_reported() {
             probes.metrics = Some(format!("process_open_fds {open}\nprocess_max_fds {max}\n"));
         }
     };
-    check(runs(900, 1024), Problem, "the server has 900 open files, with a limit of 1024", "LimitNOFILE=131072");
-    check(runs(9, 1024), Warning, "the server has 9 open files, with a limit of 1024", "LimitNOFILE=131072");
+    check(runs(900, 1024), Broken, "the server has 900 open files, with a limit of 1024", "LimitNOFILE=131072");
+    check(runs(9, 1024), Notice, "the server has 9 open files, with a limit of 1024", "LimitNOFILE=131072");
     assert_eq!(found(runs(9, 131_072)), []);
 }
 
@@ -229,9 +231,9 @@ fn invalid_server_settings_file_is_reported_as_a_problem() {
         diagnosis
     };
     let bad = judged(HostInspection::BadSettings("server.toml:2: unknown key".into()));
-    assert_eq!((bad.findings[0].about, bad.findings[0].what.as_str()), ("settings", "server.toml:2: unknown key"));
+    assert_eq!((topic(&bad.problems[0]), bad.problems[0].what.as_str()), ("settings", "server.toml:2: unknown key"));
     let none = judged(HostInspection::NoServer);
-    assert_eq!((none.findings.len(), none.skipped_checks[0].about), (0, "this host"));
+    assert_eq!((none.problems.len(), none.skipped_checks[0].about), (0, "this host"));
     let hidden = judged(HostInspection::HiddenSettings("server.toml: permission denied".into()));
-    assert_eq!((hidden.findings.len(), hidden.skipped_checks[0].about), (0, "this host"));
+    assert_eq!((hidden.problems.len(), hidden.skipped_checks[0].about), (0, "this host"));
 }

@@ -1,6 +1,7 @@
 //! Describes how many voter failures a fleet can tolerate.
 
 use muster_proto::admin::v1::{Server, server::State as ServerState};
+use muster_proto::{Fix, fix};
 
 /// The number of voters in a fleet, and how many of them are reachable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,24 +36,24 @@ impl Voters {
 
     /// Returns a warning with advice if the fleet's fault tolerance should be improved.
     pub(crate) fn warning(self) -> Option<String> {
-        self.advice().map(|(what, fix)| format!("{what}; {fix}"))
+        self.advice().map(|(what, fix)| format!("{what}; {}", muster_proto::fix_sentence(&fix)))
     }
 
     /// Returns a warning and a suggested fix, as separate strings, if the fleet's fault tolerance
     /// should be improved.
-    pub(crate) fn advice(self) -> Option<(String, String)> {
+    pub(crate) fn advice(self) -> Option<(String, Fix)> {
         let (count, answering) = (self.count, self.answering?);
-        let more = "muster server promote makes another server a voter";
+        let more = fix!["to make another server a voter" => "muster server promote ID"];
         let (what, fix) = match (count, self.failure_tolerance(answering)) {
             (0 | 1, _) => return None,
             (_, None) => (
                 format!("{answering} of {count} voters are reachable, but {} are needed", count / 2 + 1),
-                "if the others are lost for good, stop this server and run there: muster storage force-new-cluster",
+                fix!["if the others are lost for good, stop this server and run there" => "muster storage force-new-cluster"],
             ),
             (2, _) => ("2 voters are worse than one: if either is lost, the fleet stops".to_owned(), more),
             (_, Some(0)) if answering < count => (
                 format!("{answering} of {count} voters are reachable: if one more is lost, the fleet stops"),
-                "restore the lost voters, or replace them",
+                fix!["restore the lost voters, or replace them"],
             ),
             (_, Some(failure_tolerance)) if count % 2 == 0 && answering == count => (
                 format!("{count} voters tolerate the loss of {failure_tolerance}, the same as {} voters", count - 1),
@@ -60,7 +61,7 @@ impl Voters {
             ),
             _ => return None,
         };
-        Some((what, fix.to_owned()))
+        Some((what, fix))
     }
 
     /// Summarizes the number of voters and how many of them can fail, for `muster status`.
@@ -99,7 +100,9 @@ mod tests {
         for (count, lost) in [(0, 0), (1, 0), (3, 0), (5, 0), (5, 1)] {
             assert_eq!(warnings(count, lost), "", "{count} {lost}");
         }
-        assert!(warnings(2, 0).contains("if either is lost, the fleet stops; muster server promote"));
+        assert!(warnings(2, 0).contains(
+            "if either is lost, the fleet stops; to make another server a voter: `muster server promote ID`"
+        ));
         assert!(warnings(3, 1).contains("2 of 3 voters are reachable: if one more is lost"));
         assert!(warnings(4, 0).contains("4 voters tolerate the loss of 1, the same as 3 voters"));
         assert!(warnings(5, 2).contains("3 of 5"));

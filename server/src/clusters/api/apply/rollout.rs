@@ -82,13 +82,13 @@ pub(super) async fn plan(
     let plan = if is_preview {
         let now_ms = server.store.now_ms();
         let mut plan = server.store.read(|state| rollout_plan::plan(state, &cluster, &start, now_ms));
-        plan.blockers.retain(|blocker| blocker != rollout_plan::NOT_INSPECTED);
+        plan.waive_inspection();
         plan
     } else {
         Box::pin(inspect_and_plan(server, cluster, &start, removed_keys)).await
     };
     if !dry_run && !plan.blockers.is_empty() {
-        return Err(OperationError::FailedPrecondition(plan.blockers.join("; ")));
+        return Err(OperationError::FailedPrecondition(rollout_plan::refusal(&plan.blockers)));
     } else if plan.unchanged && !is_running && plan.blockers.is_empty() {
         return Ok(None);
     }

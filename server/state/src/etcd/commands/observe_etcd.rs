@@ -89,7 +89,7 @@ fn record_query_failure(state: &mut State, id: &ClusterId, message: &str, contex
     let text = msg::etcd_list_failed(&message);
     let view = state.cluster_mut(id)?.etcd.get_or_insert_default();
     view.problem = Some(EtcdProblem { message, since_ms: context.now_ms });
-    state.event(true, Reason::EtcdUnreachable, text, Some(id.clone()), None);
+    state.event(!state.is_outage_planned(id, &[]), Reason::EtcdUnreachable, text, Some(id.clone()), None);
     state.refresh_installs();
     state.refresh_cluster(id);
     Ok(())

@@ -1,5 +1,6 @@
 //! Starts the probe gate, and records its result.
 
+use muster_model::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -39,6 +40,9 @@ impl State {
             self.node_event(true, Reason::MaintenanceWaiting, msg::probe_unavailable(why), id);
         }
         if let Some(cycle) = self.nodes.get_mut(id).and_then(|node| node.maintenance.cycle.as_mut()) {
+            if let Some(JobArgument::Update(target)) = cycle.work.as_mut().map(|work| &mut work.argument) {
+                target.probe = probe == Probe::Passed;
+            }
             cycle.probe = Some(probe);
         }
         self.changes.push(Change::Node(id.clone()));

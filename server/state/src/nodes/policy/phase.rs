@@ -115,7 +115,7 @@ impl State {
             let why = match fatal {
                 None => msg::evaluating_preflight(),
                 Some(finding) if finding.check == SERVER_CHECK => msg::detail(&SERVER_CHECK, &finding.message),
-                Some(finding) => msg::quote(&claim::word(&finding.check), &finding.message),
+                Some(finding) => msg::quote(&claim::word(&finding.check), &finding.to_string()),
             };
             return (Phase::Preflight, why);
         }
