@@ -70,6 +70,8 @@ pub struct Kubeadm {
     pub(crate) updates_cache: Arc<Mutex<caches::PendingUpdates>>,
     /// The state of drift detection, shared by the preflight checks and the update jobs.
     pub(crate) drift: Arc<DriftMonitor>,
+    /// Since when the node has failed to connect to a Service.
+    pub(super) services_failing_since: Arc<Mutex<Option<tokio::time::Instant>>>,
     /// Whether the machine refuses the host settings that amount to root access.
     pub(crate) no_privileged_settings: bool,
 }
@@ -85,6 +87,7 @@ impl Kubeadm {
             reboot_cache: Arc::default(),
             updates_cache: Arc::default(),
             drift: Arc::default(),
+            services_failing_since: Arc::default(),
             no_privileged_settings: false,
         }
     }

@@ -11,6 +11,7 @@ pub(super) mod network;
 mod pod_network;
 mod reachability;
 mod runtime;
+mod service_proxy;
 mod system;
 
 use muster_model::facts::WAS_RESET;
@@ -38,12 +39,18 @@ impl Kubeadm {
         Some(Finding { fix: hints::hint_for_message(&down.message).unwrap_or_default().to_owned(), ..down })
     }
 
+    async fn joined_findings(&self, requirements: &Requirements, report: &Preflight) -> Vec<Finding> {
+        let mut findings = joined::findings(self.host.as_ref(), requirements, report).await;
+        findings.extend(self.service_proxy_finding().await);
+        findings
+    }
+
     /// Returns the part of a joined node's report that can change without a change to kubeadm's files.
     async fn check_host(&self) -> Preflight {
         let (host, requirements) = (self.host.as_ref(), self.requirements().unwrap_or_default());
         let mut report = description::describe(host);
         runtime::inspect(host, &requirements, &mut report).await;
-        report.findings = Box::pin(joined::findings(host, &requirements, &report)).await;
+        report.findings = Box::pin(self.joined_findings(&requirements, &report)).await;
         joined::add_kubelet_trust_to(host, &mut report);
         report
     }
@@ -110,7 +117,7 @@ impl Kubeadm {
         if report.joined {
             // The kubelet may be configured for swap.
             report.findings.retain(|finding| finding.check != "Swap");
-            let findings = Box::pin(joined::findings(host, &requirements, &report)).await;
+            let findings = Box::pin(self.joined_findings(&requirements, &report)).await;
             let (cri_socket, container_runtime) = (report.cri_socket.clone(), report.container_runtime.clone());
             *reported = Preflight { container_runtime, cri_socket, findings, ..description };
             joined::add_kubelet_trust_to(host, &mut reported);

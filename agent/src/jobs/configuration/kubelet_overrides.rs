@@ -161,6 +161,7 @@ mod tests {
             Vec::from_iter(overrides.into_iter().map(|(field, source)| format!("{field}: {source}")))
         };
         assert_eq!(found("--config=/var/lib/kubelet/config.yaml --node-ip ::1\n# --port=1"), [""; 0]);
+        assert_eq!(found("-v=3"), ["/logging/verbosity: -v here"]);
         assert_eq!(found("--config /etc/other.yaml"), [": --config=/etc/other.yaml here"]);
         assert_eq!(
             found("A=\"--max_pods 9 --feature-gates=One=true,Two=false --anonymous-auth --config-dir=/etc/k.d\""),

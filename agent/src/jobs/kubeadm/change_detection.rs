@@ -43,8 +43,10 @@ pub(crate) fn flag_values(text: &str) -> Vec<(&str, &str)> {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let is_gap = |ch: char| ch.is_whitespace() || "\"'=\\".contains(ch);
     let words: Vec<&str> = lines.flat_map(|line| line.split(is_gap)).filter(|word| !word.is_empty()).collect();
-    let value = |at: usize| words.get(at + 1).filter(|next| !next.starts_with("--")).copied().unwrap_or_default();
-    let named = words.iter().enumerate().filter(|(_, word)| word.len() > 2 && word.starts_with("--"));
+    // The kubelet has one flag with a short form.
+    let is_flag = |word: &str| (word.len() > 2 && word.starts_with("--")) || word == "-v";
+    let value = |at: usize| words.get(at + 1).filter(|next| !is_flag(next)).copied().unwrap_or_default();
+    let named = words.iter().enumerate().filter(|(_, word)| is_flag(word));
     named.map(|(at, word)| (*word, value(at))).collect()
 }
 

@@ -33,6 +33,26 @@ pub(crate) fn subnets(list: &str) -> impl Iterator<Item = IpNet> {
     list.split(',').filter_map(|subnet| subnet.trim().parse().ok())
 }
 
+/// Returns the address of the Service `kubernetes`, which is the first of the first subnet.
+pub(super) fn api_service_ip(service_subnets: &str) -> Option<IpAddr> {
+    subnets(service_subnets).next().and_then(|subnet| subnet.hosts().nth(usize::from(subnet.addr().is_ipv6())))
+}
+
+/// Returns why CoreDNS could not run with `text` as the resolver file of its node.
+pub(crate) fn resolver_fault(text: &str) -> Option<String> {
+    match name_servers_in(text).find(IpAddr::is_loopback) {
+        Some(server) => {
+            Some(format!("names {server}, which in a Pod is the Pod itself: CoreDNS exits with \"Loop detected\""))
+        }
+        None if text.contains("nameserver") => None,
+        None => Some("names no name server, so CoreDNS does not start on this machine".to_owned()),
+    }
+}
+
+fn name_servers_in(text: &str) -> impl Iterator<Item = IpAddr> {
+    text.lines().filter_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok())
+}
+
 impl Checks<'_> {
     pub(super) fn network(&mut self) {
         self.subnets();
@@ -107,19 +127,16 @@ impl Checks<'_> {
             return;
         }
         let text = self.text(file);
-        let servers = text.lines().filter_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next());
-        let servers: Vec<IpAddr> = servers.filter_map(|server| server.parse().ok()).collect();
+        let servers: Vec<IpAddr> = name_servers_in(&text).collect();
         let subnets = self.cluster_subnets();
         let containing_subnet =
             |server: &IpAddr| Some((*server, *subnets.iter().find(|(_, subnet)| subnet.contains(server))?));
-        let problem = if let Some(server) = servers.iter().find(|server| server.is_loopback()) {
-            format!("names {server}, which in a Pod is the Pod itself: CoreDNS exits with \"Loop detected\"")
+        let problem = if let Some(fault) = resolver_fault(&text) {
+            fault
         } else if let Some((server, (field, subnet))) = servers.first().and_then(containing_subnet) {
             format!("begins with {server}, which lies in the cluster's {field} {subnet}")
         } else if servers.len() > NAME_SERVERS_MAX {
             format!("names {} name servers, and Pods get only the first {NAME_SERVERS_MAX}", servers.len())
-        } else if servers.is_empty() && !text.contains("nameserver") {
-            "names no name server, so CoreDNS does not start on this machine".to_owned()
         } else {
             return;
         };
@@ -153,8 +170,7 @@ impl Checks<'_> {
     pub(super) fn proxies(&mut self) {
         let endpoint = split(&self.requirements.endpoint).map(|(host, port)| (host.to_owned(), port));
         // Network plugins inherit the runtime's environment and connect to the first Service IP.
-        let services = subnets(&self.requirements.service_subnet).next();
-        let first = services.and_then(|subnet| subnet.hosts().nth(usize::from(subnet.addr().is_ipv6())));
+        let first = api_service_ip(&self.requirements.service_subnet);
         let (of_endpoint, of_services) = ("the cluster's endpoint", "the API server's Service");
         for (who, proxy, what, target) in [
             ("the agent, which kubeadm inherits", self.host.proxy(), of_endpoint, endpoint.clone()),

@@ -7,7 +7,7 @@ use super::system::{CNI_DIR, CONTAINERD_CONFIG, value_of};
 use crate::host::commands::output;
 
 /// The default directory of CNI network configurations.
-const CONFIG_DIR: &str = "/etc/cni/net.d";
+pub(super) const CONFIG_DIR: &str = "/etc/cni/net.d";
 /// Parts of the names of configurations that container tools install for their own use.
 const UNRELATED: [&str; 4] = ["podman", "nerdctl", "crio", "loopback"];
 /// Prefixes of the `FORWARD` targets of Docker, libvirt, ufw and kube-proxy. None of them accepts new

@@ -26,6 +26,8 @@ use crate::jobs::{done, failed};
 use crate::report::{JobResult, Observations};
 
 const KUBELET_PORT: u16 = 10_250;
+/// The kubelet's flags whose repetitions add to each other.
+const MERGED_FLAGS: [&str; 4] = ["--node-labels", "--feature-gates", "--cluster-dns", "--allowed-unsafe-sysctls"];
 /// The fields that decide where and with which certificate the kubelet serves its API.
 const LISTENER_FIELDS: [&str; 3] = ["/address", "/port", "/tlsCertFile"];
 
@@ -232,7 +234,14 @@ impl Upgrade<'_> {
     fn ignored_kubelet_flag(&self, before: &KubeletFiles, after: &KubeletFiles) -> Option<String> {
         let command = self.host.command_line("kubelet")?;
         let (old, running) = (flag_values(&before.flags), flag_values(&command));
-        let ignored = flag_values(&after.flags).into_iter().find(|flag| !old.contains(flag) && !running.contains(flag));
+        // The last value counts, except that the kubelet merges the entries of a flag that takes a map.
+        let is_in_use = |flag: &(&str, &str)| match running.iter().rfind(|(name, _)| *name == flag.0) {
+            Some(last) if !MERGED_FLAGS.contains(&flag.0) => last == flag,
+            _ => running.contains(flag),
+        };
+        let new = flag_values(&after.flags);
+        let is_last = |flag: &(&str, &str)| new.iter().rfind(|(name, _)| *name == flag.0) == Some(flag);
+        let ignored = new.iter().copied().find(|flag| is_last(flag) && !old.contains(flag) && !is_in_use(flag));
         ignored.map(|(name, _)| name.to_owned())
     }
 

@@ -140,9 +140,9 @@ impl Upgrade<'_> {
     async fn passing_checks(&self) -> Result<BTreeSet<Check>, JobResult> {
         let pods = Box::pin(self.await_first_probe_pod()).await?;
         let (started_at, mut outcomes) = (Instant::now(), Box::pin(self.run_checks(&pods)).await);
-        // Only a new Pod has new results for the kubelet.
+        // Only a new Pod has new results for the kubelet, and a file does not change by itself.
         let may_settle = |(check, outcome): (&Check, &Outcome)| {
-            matches!(outcome, Outcome::Failed(_)) && !matches!(check, Check::Kubelet { .. })
+            matches!(outcome, Outcome::Failed(_)) && !matches!(check, Check::Kubelet { .. } | Check::UpstreamResolver)
         };
         while outcomes.iter().any(may_settle) {
             match self.pause(started_at, SETTLE_TIME, Cause::TimedOut, "a check fails").await {

@@ -7,7 +7,7 @@ mod running_cluster_check;
 mod virtual_ip;
 
 use muster_kubeadm::{import_compatibility, subnets};
-use muster_model::{configuration::files::STORED_SOURCE, release::Release};
+use muster_model::{KubeadmFields, configuration::files::STORED_SOURCE, release::Release};
 use muster_proto::admin::v1::RolloutPlan as WirePlan;
 use muster_state::{
     ClusterId, NodeTokens, Refusal, Request, State,
@@ -99,6 +99,7 @@ pub(crate) async fn run(
     }
     check_resource_version(server, &request, known.as_deref(), &params.resource_version)?;
     let lags = known.as_ref().and_then(|cluster| cluster_version::keep_upgraded_version(cluster, spec));
+    let kept = known.as_ref().and_then(|cluster| kept_kubeadm_note(spec, cluster));
     match &known {
         Some(cluster) => inherit(spec, cluster),
         None if spec.pools.is_empty() => spec.pools = Pool::one_per_role(),
@@ -122,7 +123,7 @@ pub(crate) async fn run(
     if !dry_run {
         Box::pin(addons.store(server, &request, &id, addons_revision)).await?;
     }
-    applied.notes.extend(lags);
+    applied.notes.extend(lags.into_iter().chain(kept));
     Ok(applied)
 }
 
@@ -321,6 +322,19 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
     import_compatibility::merge_imported_fields(&mut spec.kubeadm, &cluster.spec.kubeadm, &own.version);
     own.csr_approval = own.csr_approval.or(known.csr_approval);
     spec.key_algorithm = spec.key_algorithm.or(cluster.spec.key_algorithm);
+}
+
+/// Returns a note if `spec` leaves out the `kubeadm` section of an imported cluster whose settings have changed since.
+fn kept_kubeadm_note(spec: &ClusterSpec, cluster: &Cluster) -> Option<String> {
+    let is_inherited = cluster.origin == Origin::Imported && spec.kubeadm == KubeadmFields::default();
+    let is_changed = cluster.configuration.desired().number > 1 && cluster.spec.kubeadm != spec.kubeadm;
+    (is_inherited && is_changed).then(|| {
+        let name = &spec.name;
+        format!(
+            "the file has no kubeadm section, so the cluster keeps its current one. To remove a setting, edit the \
+             output of `muster cluster export {name}`"
+        )
+    })
 }
 
 async fn create(server: &Server, request: Request, params: ApplyClusterParams) -> Result<Applied, OperationError> {

@@ -181,7 +181,9 @@ pub(super) fn check_sysctl_overrides(inputs: &Inputs<'_>, plan: &mut RolloutPlan
         let overrides = Some(&node.preflight.as_ref()?.sysctl_overrides).filter(|it| !it.is_empty())?;
         let pool = inputs.cluster.target_pool(node).filter(|_| inputs.configures(node).host)?;
         let desired = inputs.cluster.configuration.desired().settings.for_host(&pool.name, &node.label(), &[]);
-        let (key, file) = desired.sysctl_values().find_map(|(key, _)| overrides.get_key_value(key))?;
+        // A key's parts are separated by dots or by slashes.
+        let is_set = |key: &str| desired.sysctl_values().any(|(own, _)| own.replace('/', ".") == key.replace('/', "."));
+        let (key, file) = overrides.iter().find(|(key, _)| is_set(key))?;
         Some((node.label(), format!("{file} overrides {key}")))
     };
     let all = inputs.nodes.iter().filter_map(conflict).collect();

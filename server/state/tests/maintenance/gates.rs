@@ -101,6 +101,26 @@ fn unhealthy_addon_blocks_a_drain_unless_the_drain_is_urgent_or_the_addon_is_fai
 }
 
 #[test]
+fn addon_that_fails_on_a_node_before_its_update_does_not_hold_the_updated_node() {
+    let mut fleet = Fleet::new();
+    let failing_on = |fleet: &Fleet, machine| {
+        let node = fleet.world.node(&id(machine)).label();
+        Some(AddonProblem { message: "coredns".into(), node, is_failing: true, ..AddonProblem::default() })
+    };
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.addons = failing_on(&fleet, 5);
+    fleet.run();
+    assert_eq!(fleet.step(&id(5)), Some(Step::Verifying));
+    // The drain has moved the Pod to a node that still has the harmful setting.
+    fleet.addons = failing_on(&fleet, 4);
+    fleet.run();
+    assert_eq!([5, 4].map(|it| fleet.step(&id(it))), [None, Some(Step::Verifying)]);
+    fleet.addons = failing_on(&fleet, 5);
+    fleet.run();
+    assert_eq!(fleet.step(&id(4)), Some(Step::Verifying), "a failure on an updated node holds the rollout");
+}
+
+#[test]
 fn control_plane_reboot_waits_briefly_for_a_running_drain_and_then_suspends_that_drain() {
     let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
     fleet.world.done(MaintainNodes { drain: with_timeout(120), ..reboot(&[4]) });

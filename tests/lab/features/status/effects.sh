@@ -11,7 +11,7 @@
 #   manifest-copy    A scheduler flag that a copy of the manifest hides is rolled back.
 #   boot             A sysctl that a file would override at the next boot is refused, and is reported if that file comes later.
 #   resolver         A node gets the resolver file of systemd-resolved that it inherits, and the status names any other that it lacks.
-#   nodes            The status quotes why the API server does not reach a kubelet, and why Pods get no sandbox.
+#   nodes            The status quotes why the API server does not reach a kubelet, and why Pods get no sandbox. It names a node without Services.
 #   replaced-dns     A DNS Service under the name coredns is observed.
 #   kubelet-client   An API server whose kubelet client certificate has no group, as newer kubeadm issues it, still serves logs.
 #   static-pod       A static Pod that mounts admin.conf gets the renewed one.
@@ -127,11 +127,14 @@ test_canary() {
   check "no worker has it" "$(sysctl_values)" "1 1"
   edit_spec 'pool("worker"; .host.sysctls = { "net.core.somaxconn": 777 })'
   check_succeeds "a harmless one is rolled out" apply_file --yes --wait --timeout 4m
-  check "after all checks have run on one node" "$(probe_lines 99 | grep -c 'not run' || true) $(probe_lines 99 | grep -o 'passed: .*' | sort -u | wc -l)" "0 5"
+  check "after all checks have run on one node" "$(probe_lines 99 | grep -c 'not run' || true) $(probe_lines 99 | grep -o 'passed: .*' | sort -u | wc -l)" "0 6"
 
   edit_spec 'pool("worker"; .kubelet.clusterDNS = ["10.96.0.99"])'
   check_fails "a wrong DNS server stops the rollout" apply_file --yes --wait --timeout 5m
   check_output 'a DNS lookup from a Pod fails: .* at 10.96.0.99' 'previous files were restored'
+  edit_spec 'pool("worker"; .kubelet = { resolvConf: "/dev/null" })'
+  check_fails "a resolver file with which CoreDNS would exit stops the rollout" apply_file --yes --wait --timeout 5m
+  check_output 'names no name server' 'previous files were restored'
   edit_spec 'pool("worker"; .kubelet = { address: "127.0.0.1" })'
   check_fails "a kubelet that the API server cannot reach stops the rollout" apply_file --yes --wait --timeout 5m
   check_output 'from the API server on n1 to the kubelet fails: .*refused' 'previous files were restored'
@@ -207,17 +210,18 @@ check_pod_starts() { # NODE DESCRIPTION
 }
 
 test_nodes() {
-  local rule='INPUT -p tcp --dport 10250 ! -i lo -j REJECT --reject-with tcp-reset' plugin
+  local rule='INPUT -p tcp --dport 10250 ! -i lo -j REJECT --reject-with tcp-reset' services='OUTPUT -d 10.96.0.1 -j DROP' plugin
   plugin=$(on n2 'realpath /opt/cni/bin/host-local')
-  on n3 "iptables -I $rule; ss -K sport = :10250 >/dev/null || systemctl restart kubelet"
+  on n3 "iptables -t raw -I $services; iptables -I $rule; ss -K sport = :10250 >/dev/null || systemctl restart kubelet"
   printf '#!/bin/sh\necho %q\nexit 1\n' '{ "code": 11, "msg": "no address is left" }' | on n2 "mv $plugin /root/host-local; install /dev/stdin $plugin"
   start_pod n2 waiting
   require 90 "the status quotes the API server's error" status_matches 'API server on n1 does not reach the kubelet of n3: .*refused'
   require 150 "the status quotes the kubelet's error" status_matches 'Pod default/waiting gets no sandbox on n2: .*no address is left'
   check "each is a condition" "$(condition KubeletsReachable) $(condition PodSandboxesReady)" "False/Failing False/SandboxFailed"
-  on n3 "iptables -D $rule"
+  require 120 "the status names the node without Services" status_matches 'Services do not work on n3'
+  on n3 "iptables -D $rule; iptables -t raw -D $services"
   on n2 "mv /root/host-local $plugin"
-  check_succeeds "both problems end with their causes" wait_until_healthy 120
+  check_succeeds "the problems end with their causes" wait_until_healthy 120
   kubectl delete pod waiting --now
 }
 

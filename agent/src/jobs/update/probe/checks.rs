@@ -13,6 +13,9 @@ use super::{Pods, Upgrade};
 use crate::clients::api::{self, Request};
 use crate::host::PodRequest;
 use crate::host::content::read_text;
+use crate::jobs::configuration::manifest;
+use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, kubelet_flag};
+use crate::jobs::preflight::network::resolver_fault;
 
 /// Something that works on a healthy node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -21,6 +24,7 @@ pub(super) enum Check {
     ApiService,
     LocalService,
     Dns,
+    UpstreamResolver,
     Kubelet { api_server: String },
 }
 
@@ -40,6 +44,7 @@ impl fmt::Display for Check {
             Self::ApiService => f.write_str("a connection from a Pod to the Service kubernetes"),
             Self::LocalService => f.write_str("a connection from a Pod to a Service with an endpoint on the same node"),
             Self::Dns => f.write_str("a DNS lookup from a Pod"),
+            Self::UpstreamResolver => f.write_str("the check of the resolver file that the kubelet gives to CoreDNS"),
             Self::Kubelet { api_server } => write!(f, "a request from the API server on {api_server} to the kubelet"),
         }
     }
@@ -103,7 +108,17 @@ impl Upgrade<'_> {
             };
             (check, outcome)
         });
-        futures_util::future::join_all(sent).await.into_iter().chain(kubelet_outcomes(&pods.client)).collect()
+        let outcomes = futures_util::future::join_all(sent).await.into_iter().chain(kubelet_outcomes(&pods.client));
+        outcomes.chain([(Check::UpstreamResolver, self.upstream_resolver())]).collect()
+    }
+
+    /// Checks the file itself, because the drain has moved CoreDNS to other nodes.
+    fn upstream_resolver(&self) -> Outcome {
+        let config = manifest::parse(&read_text(self.host, KUBELET_CONFIG));
+        let configured = config["resolvConf"].as_str().unwrap_or("/etc/resolv.conf");
+        let file = kubelet_flag(self.host, "--resolv-conf").unwrap_or_else(|| configured.to_owned());
+        let text = if file.is_empty() { String::new() } else { read_text(self.host, &file).to_string() };
+        resolver_fault(&text).map_or(Outcome::Passed, |fault| Outcome::Failed(format!("resolvConf {file:?} {fault}")))
     }
 
     async fn send_from_pod(&self, pid: i32, request: PodRequest) -> Outcome {

@@ -67,3 +67,17 @@ async fn check_that_passed_before_an_update_must_pass_after_it_and_after_its_ret
     generation.run(&host, UpdateKubelet).await.unwrap();
     assert!(!host.exists("/etc/kubernetes/muster/probe.json"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn resolver_file_with_which_coredns_would_exit_is_rolled_back() {
+    for (file, problem) in [("/dev/null", "names no name server"), ("", "names no"), ("/stub", "names 127.0.0.53")] {
+        let (host, _) = mk_adopted();
+        host.world().probe_uid = 1;
+        host.write_atomic("/etc/resolv.conf", 0o644, b"nameserver 192.0.2.1").unwrap();
+        host.write_atomic("/stub", 0o644, b"nameserver 127.0.0.53").unwrap();
+        let generation =
+            Generation { number: 1, pool: json!({ "resolvConf": file }), probe: true, ..Generation::default() };
+        let message = generation.run(&host, UpdateKubelet).await.unwrap_err().message;
+        assert!(message.contains(problem) && message.contains("were restored"), "{message}");
+    }
+}

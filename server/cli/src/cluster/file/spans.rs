@@ -22,10 +22,13 @@ impl Spans {
     /// Returns the location of the value at a path such as `spec.pools[0].name`, falling back to
     /// its nearest ancestor.
     pub(super) fn find(&self, path: &str) -> Option<Location> {
-        let (mut inside, mut found) = (self, None);
-        for part in path.split(['.', '[']) {
+        let (mut inside, mut found, mut rest) = (self, None, path);
+        while !rest.is_empty() {
+            // The last key may contain dots, as a sysctl does.
+            let split = rest.split_once(['.', '[']).filter(|_| !inside.0.contains_key(rest));
+            let (part, after) = split.unwrap_or((rest, ""));
             let Some(next) = inside.0.get(part.trim_end_matches(']')) else { break };
-            (inside, found) = (&next.value, Some(next.referenced));
+            (inside, found, rest) = (&next.value, Some(next.referenced), after);
         }
         found
     }
@@ -84,5 +87,18 @@ impl<'de> Visitor<'de> for SpansVisitor {
 
     fn visit_unit<E>(self) -> Result<Spans, E> {
         Ok(Spans::default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn path_leads_to_its_line_also_if_the_last_key_has_dots() {
+        let spans = parse_spans("pools:\n- sysctls:\n    vm.swappiness: 1\n    net.ipv4.ip_forward: 0\n");
+        let line = |path| spans.find(path).map(|location| location.line());
+        assert_eq!(line("pools[0].sysctls.net.ipv4.ip_forward"), Some(4));
+        assert_eq!(line("pools[0].sysctls.unknown"), line("pools[0].sysctls"));
     }
 }

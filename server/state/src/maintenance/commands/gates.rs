@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_model::{
+    JobKind,
     condition::{
-        ClusterCondition::{self, ControllerManagerReady, SchedulerReady},
+        ClusterCondition::{self, ControllerManagerReady, DnsReady, SchedulerReady},
         ConditionStatus::NotApplicable,
     },
     maintenance::{
@@ -20,7 +21,7 @@ use crate::{
         record::{Purpose, Step},
     },
     message::{Message, ToMessage, msg},
-    record::{Job, LockKind, Node},
+    record::{Cluster, Job, LockKind, Node},
 };
 
 /// The maximum number of stored Nodes with a DNS replica. One of them keeps serving, so more would only slow a rollout.
@@ -125,6 +126,18 @@ impl State {
         }
     }
 
+    /// Checks whether the add-on fails only on other nodes than `updated`, whose kubelets the rollout has yet to
+    /// update. That update may be the repair, and needs this node's place in the budget.
+    fn may_update_repair(&self, cluster: &Cluster, updated: &Node, problem: &AddonProblem) -> bool {
+        let awaits_update = |name: &str| {
+            let other = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
+            other.is_some_and(|it| it.id != updated.id && cluster.needs_of(it).contains(JobKind::UpdateKubelet))
+        };
+        let dns = cluster.health.conditions.get(&DnsReady).filter(|it| !it.status.is_healthy() && !it.nodes.is_empty());
+        let is_dns_waiting = dns.is_some_and(|it| it.nodes.iter().all(|name| awaits_update(name)));
+        problem.is_failing && (awaits_update(&problem.node) || is_dns_waiting)
+    }
+
     /// Records the result of the health checks that follow a node's maintenance. `pod` names a Pod
     /// that is not Ready yet, if there is one.
     pub(crate) fn note_verification(&mut self, cluster: &ClusterId, id: &NodeId, pod: Option<&str>) {
@@ -137,7 +150,9 @@ impl State {
             other.is_some_and(|other| other.maintenance.removal.is_some())
         };
         let is_updating = node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
-        let applies = |it: &&AddonProblem| !is_leaving(&it.node) && (is_updating || !it.is_of_rollout);
+        let applies = |it: &&AddonProblem| {
+            !is_leaving(&it.node) && (is_updating || !it.is_of_rollout) && !self.may_update_repair(cluster, node, it)
+        };
         let addons = cluster.maintenance.gate.addons.as_ref().filter(applies);
         let of_addons = addons.map(|problem| problem.message.to_message());
         let of_cluster = if self.are_leases_renewed(cluster) { of_addons } else { Some(self.lease_wait(cluster)) };
