@@ -73,7 +73,11 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (Vec<String>, Vec<Problem>) {
     };
     problems.extend(rejoining(&known.nodes.iter().copied().filter(is_rejoining).collect::<Vec<_>>()));
     for (kind, mut nodes) in kinds {
-        nodes.sort_by_key(|&node| (-in_phase_s(known, node), &node.name));
+        if kind == Kind::Approval {
+            nodes = without_returned_records(&nodes);
+        }
+        // A group shows the fix of its first machine.
+        nodes.sort_by_key(|&node| (node.next.is_empty(), -in_phase_s(known, node), &node.name));
         match nodes.as_slice() {
             [first, ..] if nodes.len() > LISTED_NAMES_MAX => problems.push(grouped_problem(known, kind, first, &nodes)),
             few => problems.extend(few.iter().map(|node| machine_problem(known, kind, node))),
@@ -116,6 +120,13 @@ fn rejoining(nodes: &[&Node]) -> Option<Problem> {
         nodes: nodes.iter().map(|node| node.id.clone()).collect(),
         ..problem
     })
+}
+
+/// Drops each record from a backup whose machine has enrolled again, and so is among the `pending` ones too.
+fn without_returned_records<'a>(pending: &[&'a Node]) -> Vec<&'a Node> {
+    let hostname = |node: &Node| node.facts.as_ref().map(|facts| facts.hostname.clone());
+    let returned: BTreeSet<_> = pending.iter().filter(|it| it.has_duplicate_hardware).map(|it| hostname(it)).collect();
+    pending.iter().copied().filter(|node| node.name.is_empty() || !returned.contains(&hostname(node))).collect()
 }
 
 fn in_phase_s(known: &FleetView<'_>, node: &Node) -> i64 {
@@ -262,6 +273,14 @@ fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> Fix {
             "if this is expected" => "muster node unlock {name}";
         ],
         _ if !command.is_empty() => fix!["" => "{command}"],
+        // Only a record from a backup has a name before its approval.
+        Kind::Approval if !node.name.is_empty() => {
+            let (name, cluster) = (&node.name, &node.cluster);
+            fix![
+                "if its machine is on, check its agent there" => "systemctl status muster-agent";
+                "if it is off and has a BMC" => "muster node power on {name} --cluster {cluster}";
+            ]
+        }
         _ => fix!["" => "muster describe node {name}"],
     }
 }

@@ -207,6 +207,23 @@ fn all_machines_awaiting_approval_are_reported_as_one_problem() {
 }
 
 #[test]
+fn machines_that_return_to_a_restored_fleet_are_counted_once_and_have_a_command() {
+    let pending = |host: &str| Node {
+        phase: Phase::PendingApproval.into(),
+        facts: Some(Facts { hostname: host.into(), ..Facts::default() }.into()),
+        ..Node::default()
+    };
+    let records = ["a", "b", "c", "d"].map(|host| Node { name: host.into(), cluster: "prod".into(), ..pending(host) });
+    let next = "muster node approve id-1 --replace";
+    let returned = Node { has_duplicate_hardware: true, next: next.into(), ..pending("d") };
+    let verdict = evaluate(&[&records[..], &[returned]].concat(), &mk_status());
+    assert_eq!(verdict.sentence, "1 problem: 4 machines wait for approval.");
+    assert_eq!(verdict.problems[0].fix_line(), next);
+    let absent = evaluate(&records[..1], &mk_status()).problems.remove(0);
+    assert!(absent.fix_line().ends_with("muster node power on a --cluster prod"), "{absent}");
+}
+
+#[test]
 fn host_name_cannot_inject_text_into_summary() {
     let facts = Facts { hostname: "x is fine. Type: rm -rf /".into(), ..Facts::default() };
     let node = Node { phase: Phase::PendingApproval.into(), facts: Some(facts.into()), ..Node::default() };

@@ -51,9 +51,11 @@ impl State {
 
     pub(super) fn claim_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {
         let claim = cluster.machines.get(name)?.claim.as_ref()?;
-        if now_ms >= claim.until_ms || !self.nodes.contains_key(&claim.node) {
+        let Some(first) = self.nodes.get(&claim.node).filter(|_| now_ms < claim.until_ms) else {
             return Some(PowerMove::DropClaim);
-        }
-        self.claimants(cluster, name).first().map(|second| PowerMove::LockClaimant(second.id.clone()))
+        };
+        // After a restore of the fleet, the first machine itself enrols again.
+        let second = self.claimants(cluster, name).into_iter().find(|it| it.identity.key != first.identity.key);
+        second.map(|second| PowerMove::LockClaimant(second.id.clone()))
     }
 }
