@@ -35,9 +35,17 @@ add_container_bmc() { # NAME UUID
   add_bmc "$1" "$2" <<<"exec $HERE/node.sh \"\$1\" $1"
 }
 
+# Lets the servers reach the BMCs.
+allow_bmcs() {
+  local server
+  for server in /run/muster-lab/s[1-3]; do
+    printf '[bmc]\nnetworks = ["192.0.2.1/32"]\n' | node exec "${server##*/}" sh -c 'cat >>/etc/muster/server.toml && systemctl restart muster'
+  done
+}
+
 # Starts the BMCs, lets the servers reach them, and binds them. The cluster file must list their machines.
 start_bmcs() {
-  local directory=$WORK/bmc server
+  local directory=$WORK/bmc
   openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=bmc -addext subjectAltName=DNS:bmc -keyout "$directory/key" -out "$directory/crt" 2>/dev/null
   openssl rand -hex 16 | tee -a "$WORK/tokens.txt" >"$directory/password"
   "$BMC_PYTHON/python" -c 'import bcrypt, sys; print("muster:" + bcrypt.hashpw(sys.stdin.buffer.read().strip(), bcrypt.gensalt(4)).decode())' \
@@ -51,9 +59,7 @@ END
   background "$HERE/fixtures/power-switch.py" "$directory" >"$WORK/power-switch.log" 2>&1
   background "$BMC_PYTHON/sushy-emulator" --fake --config "$directory/settings" --interface 192.0.2.1 --port 8443 \
     --ssl-certificate "$directory/crt" --ssl-key "$directory/key" >"$WORK/sushy.log" 2>&1
-  for server in /run/muster-lab/s[1-3]; do
-    printf '[bmc]\nnetworks = ["192.0.2.1/32"]\n' | node exec "${server##*/}" sh -c 'cat >>/etc/muster/server.toml && systemctl restart muster'
-  done
+  allow_bmcs
   retry 60 in_lab curl -skf https://192.0.2.1:8443/redfish/v1/
   retry 60 muster get clusters
   muster node bmc import "$WORK/bmcs.csv" --username muster --password-file "$directory/password" --yes

@@ -131,18 +131,20 @@ serve() {
 }
 # Adds s2 and s3 to the running s1, and waits until all three vote.
 add_servers() {
-  local id line joining
+  local id line joining approved=()
   for id in 2 3; do
     [ -e "/run/muster-lab/s$id" ] || server_host "s$id"
     node exec "s$id" muster server init --no-start >>"$WORK/server-init.log" 2>&1
     line=$(muster server token create 2>&1 | grep -o 'echo mst-.*')
     node exec "s$id" sh -s <<<"${line/muster server join/muster-on-disk server join}" >"$WORK/join-$id" 2>&1 & joining=$!
     retry 60 grep 'server approve' "$WORK/join-$id" || { cat "$WORK/join-$id" >&2; return 1; }
-    muster server approve "$id" --yes --fingerprint "$(grep -om 1 'sha256:[0-9a-f]*' "$WORK/join-$id")" >/dev/null
+    # A restored fleet does not reuse the IDs of its lost servers.
+    approved+=("$(grep -oPm 1 'server approve \K[0-9]+' "$WORK/join-$id")")
+    muster server approve "${approved[-1]}" --yes --fingerprint "$(grep -om 1 'sha256:[0-9a-f]*' "$WORK/join-$id")" >/dev/null
     wait "$joining"
     node exec "s$id" muster server init >>"$WORK/server-init.log" 2>&1
   done
-  for id in 2 3; do retry 60 muster server promote "$id"; done
+  for id in "${approved[@]}"; do retry 60 muster server promote "$id"; done
   retry 90 has_three_voters
 }
 # Prints the value of a metric without labels. Fails if the server does not answer.
