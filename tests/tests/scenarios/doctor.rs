@@ -84,16 +84,16 @@ fn check_stopped_server_is_reported(fleet: &Fleet) -> Result<()> {
     let found = eventually("doctor names the server that was stopped", MEDIUM_TIMEOUT, || {
         let output = fleet.muster(&["doctor", "--settings", &settings, "-o", "json"]);
         let output = output.map_err(|error| format!("{error:#}"))?;
-        let found = findings(&output, "servers").map_err(|error| format!("{error:#}"))?;
-        match found.into_iter().find(|finding| finding["severity"] == "problem") {
+        let found = findings(&output, &format!("server {}", fleet.id(1))).map_err(|error| format!("{error:#}"))?;
+        match found.into_iter().find(|finding| finding["severity"] == "broken") {
             Some(finding) if output.code == 3 => Ok(finding),
             _ => Err(format!("{output:?}")),
         }
     })?;
     let text = |key: &str| found[key].as_str().unwrap_or_default().to_owned();
     let name = format!("server {} ({}:9446) does not answer", fleet.id(1), fleet.servers[1].address());
-    assert!(text("what").starts_with(&name) && text("why").contains("nothing listens on the port"), "{found}");
-    assert!(text("fix").contains("systemctl start muster"), "{found}");
+    assert!(text("what").starts_with(&name) && text("reason").contains("nothing listens on the port"), "{found}");
+    assert!(found["fix"][0]["commands"][0] == "systemctl start muster", "{found}");
     Ok(())
 }
 

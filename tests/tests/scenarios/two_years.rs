@@ -36,11 +36,11 @@ fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     ensure!(fixture.expiry_days()? == [665, 665, 665], "it was renewed while another control plane was down");
     // The clock jump may also pause the cluster briefly. A pause must not suggest a command that would be held back.
     fixture.fleet.run_ok(&["cluster", "pause", "prod"])?;
-    let next = eventually("the renewal is paused", LONG_TIMEOUT, || {
+    let fix = eventually("the renewal is paused", LONG_TIMEOUT, || {
         let plane = fixture.cluster().map_err(|error| format!("{error:#}"))?["controlPlaneCertificates"][0].take();
-        (plane["message"] == "the cluster is paused").then(|| plane["next"].clone()).ok_or(plane.to_string())
+        (plane["message"] == "the cluster is paused").then(|| plane["fix"].clone()).ok_or(plane.to_string())
     })?;
-    ensure!(next == "`muster cluster resume prod`", "{next}");
+    ensure!(fix[0]["commands"][0] == "muster cluster resume prod", "{fix}");
     fixture.fleet.run_ok(&["cluster", "resume", "prod"])?;
     // Agents re-authenticate after the clock jump. The command does not wait for an agent that is
     // reconnecting, so it may need a retry.
