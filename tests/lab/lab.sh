@@ -136,6 +136,7 @@ add_servers() {
     [ -e "/run/muster-lab/s$id" ] || server_host "s$id"
     node exec "s$id" muster server init --no-start >>"$WORK/server-init.log" 2>&1
     line=$(muster server token create 2>&1 | grep -o 'echo mst-.*')
+    rm -f "$WORK/join-$id"
     node exec "s$id" sh -s <<<"${line/muster server join/muster-on-disk server join}" >"$WORK/join-$id" 2>&1 & joining=$!
     retry 60 grep 'server approve' "$WORK/join-$id" || { cat "$WORK/join-$id" >&2; return 1; }
     # A restored fleet does not reuse the IDs of its lost servers.

@@ -16,6 +16,9 @@ NODES = CONTROL_PLANES + WORKERS
 POOLS = {"cp": CONTROL_PLANES, "worker": WORKERS}
 # The exit code of a process that `timeout --signal KILL` has ended.
 KILLED = 137
+NOT_FOUND = 127
+# Muster's exit code if no server has answered.
+NO_SERVER = 5
 
 
 class Unknown(Exception):
@@ -68,6 +71,9 @@ class Lab:
         """Run the CLI on s1, and kill it after `limit` seconds."""
         command = [os.environ["NODE_SH"], "exec", "s1", "timeout", "--signal", "KILL", str(limit), "muster", *map(str, arguments)]
         result = self.run(command, check=False)
+        # A restore of the fleet installs s1 anew, and with it the CLI.
+        if "machine s1 is not running" in result.stderr or result.code == NOT_FOUND:
+            return dataclasses.replace(result, code=NO_SERVER)
         return dataclasses.replace(result, code=KILLED) if result.code < 0 else result
 
     def muster_json(self, *arguments):

@@ -7,7 +7,7 @@ import time
 
 from . import kubernetes
 from .kubernetes import ADMIN_CONF, Api
-from .lab import CLUSTER, CONTROL_PLANES, NODES, WORKERS, Unknown
+from .lab import CLUSTER, CONTROL_PLANES, NO_SERVER, NODES, WORKERS, Unknown
 from .steps import action, one_control_plane, one_node, one_worker, some_nodes
 from .workloads import NAMESPACE, failing_probes
 from .world import PATIENCE, eventually
@@ -16,6 +16,8 @@ BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 KUBELET_START = "systemctl show --property InvocationID --value kubelet"
 # Seconds for which a check waits for an answer. The effect itself must be there when the command ends.
 ANSWER = 20
+# Seconds for which a cautious user keeps a cluster paused after the faults have ended.
+CAUTION = 70
 
 
 def succeeds(world, step, *words):
@@ -54,8 +56,7 @@ def hold(world, step):
 def release(world, *words):
     """End a hold. Its effect needs no wait, because the convergence checks it."""
     for _ in range(6):
-        # Exit code 5 means that no server has answered.
-        if world.command(*words, limit=60).code != 5:
+        if world.command(*words, limit=60).code != NO_SERVER:
             return
         time.sleep(10)
 
@@ -286,6 +287,10 @@ def replace(world, step):
 def pause(world, step):
     world.command("cluster", "pause", CLUSTER)
     hold(world, step)
+    # Some users resume only once the incident has been over for a while.
+    if step.choose([False, True]):
+        world.calm.wait()
+        time.sleep(CAUTION)
     release(world, "cluster", "resume", CLUSTER)
 
 

@@ -4843,6 +4843,9 @@ pub struct Node {
     /// Whether the machine is known to be off, and its Node gets the out-of-service taint.
     #[prost(bool, tag = "150")]
     pub fenced: bool,
+    /// Whether a BMC is bound to the node's name.
+    #[prost(bool, tag = "151")]
+    pub has_bmc: bool,
     /// The reason why the node gets no secrets until a user calls UnlockNode, although it is not
     /// locked. Empty if there is none.
     #[prost(string, tag = "170")]

@@ -17395,6 +17395,9 @@ impl serde::Serialize for Node {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -17566,6 +17569,9 @@ impl serde::Serialize for Node {
             struct_ser.serialize_field("fenced", &self.fenced)?;
         }
         if true {
+            struct_ser.serialize_field("hasBmc", &self.has_bmc)?;
+        }
+        if true {
             struct_ser.serialize_field("secretsWithheld", &self.secrets_withheld)?;
         }
         if true {
@@ -17659,6 +17665,8 @@ impl<'de> serde::Deserialize<'de> for Node {
             "os_installed",
             "osInstalled",
             "fenced",
+            "has_bmc",
+            "hasBmc",
             "secrets_withheld",
             "secretsWithheld",
             "keys_contested",
@@ -17720,6 +17728,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             WipeDisks,
             OsInstalled,
             Fenced,
+            HasBmc,
             SecretsWithheld,
             KeysContested,
         }
@@ -17796,6 +17805,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "wipeDisks" | "wipe_disks" => Ok(GeneratedField::WipeDisks),
                             "osInstalled" | "os_installed" => Ok(GeneratedField::OsInstalled),
                             "fenced" => Ok(GeneratedField::Fenced),
+                            "hasBmc" | "has_bmc" => Ok(GeneratedField::HasBmc),
                             "secretsWithheld" | "secrets_withheld" => Ok(GeneratedField::SecretsWithheld),
                             "keysContested" | "keys_contested" => Ok(GeneratedField::KeysContested),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -17870,6 +17880,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut wipe_disks__ = None;
                 let mut os_installed__ = None;
                 let mut fenced__ = None;
+                let mut has_bmc__ = None;
                 let mut secrets_withheld__ = None;
                 let mut keys_contested__ = None;
                 while let Some(k) = map_.next_key()? {
@@ -18200,6 +18211,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             fenced__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::HasBmc => {
+                            if has_bmc__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hasBmc"));
+                            }
+                            has_bmc__ = Some(map_.next_value()?);
+                        }
                         GeneratedField::SecretsWithheld => {
                             if secrets_withheld__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("secretsWithheld"));
@@ -18268,6 +18285,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                     wipe_disks: wipe_disks__.unwrap_or_default(),
                     os_installed: os_installed__.unwrap_or_default(),
                     fenced: fenced__.unwrap_or_default(),
+                    has_bmc: has_bmc__.unwrap_or_default(),
                     secrets_withheld: secrets_withheld__.unwrap_or_default(),
                     keys_contested: keys_contested__.unwrap_or_default(),
                 })

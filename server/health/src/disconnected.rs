@@ -97,14 +97,17 @@ fn describe_disconnect(how: DisconnectCause) -> (Kind, &'static str, Fix) {
 
 /// Returns the suggested fix for a disconnected machine: inspect it, or remove it. Removal is
 /// suggested first if the machine has been disconnected for a long time.
-fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, inspect: Fix) -> Fix {
+fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, mut inspect: Fix) -> Fix {
+    let name = super::machines::argument(known, one.node);
+    if one.node.has_bmc && !one.node.fenced {
+        inspect.extend(fix!["if it is off" => "muster node power on {name}"]);
+    }
     // The fleet refuses to remove a cluster's only control plane.
     if one.node.only_control_plane {
         return [inspect, fix!["do not remove it: it is the only control plane of its cluster"]].concat();
     }
     let remove = control_planes::removal_of(known, one.node, "if it is gone for good");
     if one.node.fenced {
-        let name = super::machines::argument(known, one.node);
         [fix!["once it is repaired" => "muster node unfence {name}"], remove].concat()
     } else if one.seconds >= GONE_S {
         [remove, introduced_by("otherwise ", inspect)].concat()

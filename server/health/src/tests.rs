@@ -119,6 +119,15 @@ fn agents_get_a_grace_period_to_reconnect_after_a_server_restart() {
 }
 
 #[test]
+fn power_on_is_suggested_for_a_disconnected_machine_with_a_bmc() {
+    for has_bmc in [true, false] {
+        let node = Node { has_bmc, ..mk_pool(1, &[(DisconnectCause::Unseen, 600)]).remove(0) };
+        let fix = evaluate(&[node], &mk_status()).problems[0].fix_line();
+        assert_eq!(fix.contains("muster node power on w0"), has_bmc, "{fix}");
+    }
+}
+
+#[test]
 fn removal_is_suggested_for_a_machine_that_has_been_disconnected_for_months() {
     let next = |seconds| {
         evaluate(&mk_pool(1, &[(DisconnectCause::Silent, seconds)]), &mk_status()).problems.remove(0).fix_line()

@@ -115,6 +115,10 @@ fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
         rejoins_automatically: node.is_returning(),
         wipe_disks: node.install.wipe.iter().cloned().collect(),
         fenced: state.is_node_fenced(node),
+        has_bmc: node
+            .placement()
+            .and_then(|place| state.clusters.get(&place.cluster)?.machines.get(&place.name)?.bmc.as_ref())
+            .is_some(),
         os_installed: node.install.os_boot_id.is_some(),
         ..Wire::default()
     };

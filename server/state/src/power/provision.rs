@@ -55,7 +55,8 @@ impl State {
             return Some(PowerMove::DropClaim);
         };
         // After a restore of the fleet, the first machine itself enrols again.
-        let second = self.claimants(cluster, name).into_iter().find(|it| it.identity.key != first.identity.key);
+        let is_first = |it: &Node| !first.has_verified_key() && first.identity.previous.contains(&it.identity.key);
+        let second = self.claimants(cluster, name).into_iter().find(|it| it.id != first.id && !is_first(it));
         second.map(|second| PowerMove::LockClaimant(second.id.clone()))
     }
 }
