@@ -270,7 +270,7 @@ def provision_again(world, step):
 
 @action(targets=one_control_plane, weight=0.5, kinds=["removal", "replacement"], is_fault=True)
 def replace(world, step):
-    """Lose a control plane's disk, and put the machine back in its place with a new one."""
+    """Lose a control plane's disk, and put the machine back in its place with a new one, or leave that to the status."""
     (name,) = step.targets
     with world.during("fault", [name], "the disk is lost"):
         if name in world.lab.switched_off() or world.lab.call("new_disk", name, check=False).code:
@@ -278,7 +278,8 @@ def replace(world, step):
         with contextlib.suppress(Unknown):
             eventually(60, lambda: world.lab.call("waiting_id", name))
             machine = world.lab.call("waiting_id", name).stdout.split()[-1]
-            if succeeds(world, step, "node", "replace", name, "--with", machine, "--name", name, "--powered-off", "--yes"):
+            words = ["node", "replace", name, "--with", machine, "--name", name, "--powered-off", "--yes"]
+            if step.choose([True, False]) and succeeds(world, step, *words):
                 verify_real(world, step, "it has a Node", lambda it: it in Api(world.lab).nodes())
         world.calm.wait()
 

@@ -140,6 +140,9 @@ class User:
 
     def is_justified(self, words, age):
         """Check what the user would confirm with a command, and keep the last resorts for the last."""
+        # The machine is back with a new disk, so its former system is off.
+        if "--with" in words:
+            return True
         if "--powered-off" in words and all(map(self.lab.root, NODES)):
             return False
         if words[1:3] == ["cluster", "restore"] and self.world.ledger.restored is None and self.world.has_kubernetes:

@@ -425,6 +425,14 @@ fn reinstall_ends_if_its_new_node_is_removed() {
 }
 
 #[test]
+fn repeated_reinstall_does_not_claim_a_node_that_a_user_removes_for_good() {
+    let reinstall = Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Normal);
+    let removal = [Op::Remove(WORKER + 2, Urgency::Normal), Op::Deliver(Delivery::InOrder), Op::Tick(1)];
+    let repeated = [Op::Inject(WORKER + 2, Fault::NoNetworkBoot), reinstall, Op::ChangeLeader, Op::Tick(9)];
+    run(&[&[Op::Snapshot, reinstall, Op::Tick(0), Op::Tick(0)][..], &removal, &repeated].concat());
+}
+
+#[test]
 fn fence_spares_etcds_quorum_and_a_restore_waits_for_a_fenced_machine_that_runs() {
     let fence = |at| Op::Power(at, PowerAction::Fence, Urgency::Now);
     let model = Model::after(&[fence(0), fence(1), Op::Settle]);

@@ -46,6 +46,7 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
     };
     let command =
         |options| format!("muster node approve {} --fingerprint {}{options}", machine.id, machine.identity.key);
+    let replacement = || replacement_command(state, machine, duplicate.filter(|_| !rendered.probed)?);
     let refused = state.why_token_was_refused(&machine.facts);
     let device = claim.map(|(node, claim)| why_approval_is_needed(node, claim));
     let lacked = duplicate.map(|duplicate| duplicate.node).filter(|node| state.lacks_device_key(machine, node));
@@ -64,7 +65,7 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
     let named = state.named_for(machine);
     Wire {
         message: refused.into_iter().chain(notes.into_iter().flatten()).chain([message]).collect::<Vec<_>>().join("; "),
-        next: options.map(command).unwrap_or_default(),
+        next: options.map(command).or_else(replacement).unwrap_or_default(),
         from: from.clone(),
         suggested_name: named.map(ToString::to_string).unwrap_or_default(),
         has_own_token: named.is_some() && bound.is_some_and(|token| token.node_name.as_ref() == named),
@@ -77,6 +78,16 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
         has_caveat: has_note,
         ..rendered
     }
+}
+
+/// Returns the command for a control plane that is back with an empty disk, while etcd still has its member.
+fn replacement_command(state: &State, machine: &Node, duplicate: HardwareMatch<'_>) -> Option<String> {
+    let HardwareMatch { node, likeness, .. } = duplicate;
+    let is_lost = matches!(likeness, Likeness::Same) && node.locked.is_none() && !state.is_only_control_plane(node);
+    (is_lost && state.why_not_replaceable(&node.id).is_some()).then(|| {
+        let (old, new, key, name) = (&node.id, &machine.id, machine.identity.key, node.label());
+        format!("muster node replace {old} --with {new} --fingerprint {key} --name {name} --powered-off")
+    })
 }
 
 /// Adds the advice for a machine that claims to be `node`, whose keys are contested.

@@ -171,7 +171,10 @@ impl RequestPower {
         let is_repeatable = matches!(self.action, PowerAction::Provision | PowerAction::Reinstall);
         let (mut works, mut repeated) = (BTreeMap::new(), BTreeSet::new());
         for name in &self.names {
-            match state.power_task(&cluster.id, name).filter(|task| is_repeatable && task.operation.kind == kind) {
+            // A user's removal has superseded the earlier request.
+            let removal = state.node_named(&cluster.id, name).and_then(|node| node.maintenance.removal.as_ref());
+            let continues = is_repeatable && removal.is_none_or(|removal| removal.is_reinstall);
+            match state.power_task(&cluster.id, name).filter(|task| continues && task.operation.kind == kind) {
                 Some(task) => _ = repeated.insert(task.operation.number),
                 None => {
                     _ = works.insert(name.clone(), self.work(state, cluster, name).map_err(|it| refusal(name, &it))?)
