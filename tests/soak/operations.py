@@ -12,6 +12,7 @@ from .steps import action, one_control_plane, one_node, one_worker, some_nodes
 from .workloads import NAMESPACE, failing_probes
 from .world import PATIENCE, eventually
 
+LOST_DISK = "the disk is lost"
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 KUBELET_START = "systemctl show --property InvocationID --value kubelet"
 # Seconds for which a check waits for an answer. The effect itself must be there when the command ends.
@@ -272,7 +273,7 @@ def provision_again(world, step):
 def replace(world, step):
     """Lose a control plane's disk, and put the machine back in its place with a new one, or leave that to the status."""
     (name,) = step.targets
-    with world.during("fault", [name], "the disk is lost"):
+    with world.during("fault", [name], LOST_DISK):
         if name in world.lab.switched_off() or world.lab.call("new_disk", name, check=False).code:
             return
         with contextlib.suppress(Unknown):

@@ -8,7 +8,7 @@ import time
 from . import kubernetes, workloads
 from .kubernetes import Api, Refused
 from .lab import CLUSTER, CONTROL_PLANES, NODES, Unknown, accepts
-from .operations import open_operations
+from .operations import LOST_DISK, open_operations
 from .world import eventually
 
 # Seconds within which the cluster must be healthy after the faults have ended.
@@ -52,7 +52,9 @@ class User:
         try:
             status = self.lab.muster_json("status")
             self.problems = status.get("verdict", {}).get("problems", [])
-            for problem in (it for it in self.problems if it["kind"] == "Locked"):
+            # A machine that shows new keys soon after its unattended approval is meant to be locked.
+            has_new_disk = any(span.text == LOST_DISK for span in self.world.spans)
+            for problem in (it for it in self.problems if it["kind"] == "Locked" and not has_new_disk):
                 self.world.violate("no lock", f"there is no impostor, but {problem['what']}: {problem.get('reason')}")
             defect = self.reported_defect(is_busy()) or (self.world.has_kubernetes and self.observed_defect()) or self.failed_snapshot()
         except Unknown as error:
