@@ -73,7 +73,8 @@ messages! {
     overwriting_drift() = ", discarding local changes";
     upgrade_started(from, to) = "upgrading Kubernetes from {from} to {to}";
     invalid_release_count(max) = "must list at most {max} versions";
-    cancelled_upgrade_still_running(node) = "{node} is still running a job of the cancelled rollout: try again when it has finished";
+    cancelled_upgrade_still_running(node) =
+        "{node} is still running a job of a removal or a cancelled rollout: try again when it has finished";
     release_file(name, sha256) = "{name} {sha256}";
     release(version, files) = "{version} ({files})";
     maintenance_unfinished(purpose) = "its {purpose} has not finished";
