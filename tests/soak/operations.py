@@ -104,10 +104,14 @@ def drain(world, step):
         pods = Api(world.lab).get(f"/api/v1/namespaces/{NAMESPACE}/pods?fieldSelector=spec.nodeName%3D{name}")["items"]
         return all(pod["metadata"]["labels"]["app"] in ("probe", "new") for pod in pods)
 
+    def was_uncordoned(name):
+        return any(it.end > began and {"uncordon", name} <= set(it.text.replace(":", "").split()) for it in world.spans)
+
+    began = time.time()
     world.drained.update(step.targets)
     # A drained node keeps its place in the pool's budget, so a drain of several waits for the user.
     if world.command("node", "drain", *step.targets, "--yes", limit=step.kill_after or step.seconds).code == 0:
-        verify_real(world, step, "its Pods are gone", is_empty)
+        verify_real(world, step, "its Pods are gone", is_empty, [it for it in step.targets if not was_uncordoned(it)])
         hold(world, step)
     asked = time.time()
     if succeeds(world, step, "node", "uncordon", *step.targets):
@@ -264,7 +268,12 @@ def remove(world, step):
 
 @action(targets=one_worker, weight=0.5, kinds=["removal", "power", "provision", "install"])
 def provision_again(world, step):
-    if remove_node(world, step) and world.command("node", "power", "off", *step.targets, "--yes").code == 0:
+    if not remove_node(world, step):
+        return
+    # A removal suspends the binding of the machine's BMC.
+    login = ["--username", "muster", "--password-file", world.lab.work / "bmc/password"]
+    world.command("node", "bmc", "import", world.lab.work / "bmcs.csv", *login, "--yes")
+    if world.command("node", "power", "off", *step.targets, "--yes").code == 0:
         if succeeds(world, step, "node", "provision", *step.targets, "--trust-boot-network", "--yes"):
             verify_real(world, step, "it has a Ready Node", lambda it: kubernetes.is_ready(existing(Api(world.lab).nodes().get(it))))
 

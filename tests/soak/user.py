@@ -146,7 +146,9 @@ class User:
         if "--with" in words:
             return True
         if "--powered-off" in words and all(map(self.lab.root, NODES)):
-            return False
+            lost = {it.lane for it in self.world.spans if it.text == LOST_DISK and it.start > self.world.round_started}
+            # Without --with, a replacement asks for a fingerprint.
+            return "remove" in words and bool(lost & set(words)) and age > 3 * PATIENCE
         if words[1:3] == ["cluster", "restore"] and self.world.ledger.restored is None and self.world.has_kubernetes:
             return sum(accepts(it, 2379) for it in CONTROL_PLANES) < 2 and age > LONG_PATIENCE
         return age > LONG_PATIENCE or not LAST_RESORTS & set(words[1:3])
