@@ -53,8 +53,8 @@ class User:
             status = self.lab.muster_json("status")
             self.problems = status.get("verdict", {}).get("problems", [])
             # A machine that shows new keys soon after its unattended approval is meant to be locked.
-            has_new_disk = any(span.text == LOST_DISK for span in self.world.spans)
-            for problem in (it for it in self.problems if it["kind"] == "Locked" and not has_new_disk):
+            expected = {f"{span.lane} is locked" for span in self.world.spans if span.text == LOST_DISK}
+            for problem in (it for it in self.problems if it["kind"] == "Locked" and it["what"] not in expected):
                 self.world.violate("no lock", f"there is no impostor, but {problem['what']}: {problem.get('reason')}")
             defect = self.reported_defect(is_busy()) or (self.world.has_kubernetes and self.observed_defect()) or self.failed_snapshot()
         except Unknown as error:
