@@ -49,7 +49,7 @@ pub const CLUSTER_MEMBER: &str = "ClusterMember";
 /// The [`Finding::check`] reported when a machine was joined to the cluster outside Muster, but its
 /// Node's name or role differs from the approved one.
 pub const MEMBER_MISMATCH: &str = "MemberMismatch";
-/// The [`Finding::check`] reported when a machine runs a Node, and its agent has not been told its cluster yet.
+/// The [`Finding::check`] reported when a machine runs a Node, and its agent lacks the cluster's settings.
 pub const RUNNING_NODE: &str = "RunningNode";
 /// The checks that keep a machine from joining, but not from being adopted.
 pub const ADOPTABLE: [&str; 2] = [CLUSTER_MEMBER, RUNNING_NODE];
