@@ -124,9 +124,10 @@ fn rejoining(nodes: &[&Node]) -> Option<Problem> {
 
 /// Drops each record from a backup whose machine has enrolled again, and so is among the `pending` ones too.
 fn without_returned_records<'a>(pending: &[&'a Node]) -> Vec<&'a Node> {
-    let hostname = |node: &Node| node.facts.as_ref().map(|facts| facts.hostname.clone());
-    let returned: BTreeSet<_> = pending.iter().filter(|it| it.has_duplicate_hardware).map(|it| hostname(it)).collect();
-    pending.iter().copied().filter(|node| node.name.is_empty() || !returned.contains(&hostname(node))).collect()
+    // Host names repeat between clusters.
+    let identity = |node: &'a Node| node.facts.as_ref().map(|it| (&it.hostname, &it.uuid, &it.serial, &it.macs));
+    let returned: BTreeSet<_> = pending.iter().filter(|it| it.has_duplicate_hardware).map(|it| identity(it)).collect();
+    pending.iter().copied().filter(|node| node.name.is_empty() || !returned.contains(&identity(node))).collect()
 }
 
 fn in_phase_s(known: &FleetView<'_>, node: &Node) -> i64 {

@@ -233,6 +233,21 @@ fn machines_that_return_to_a_restored_fleet_are_counted_once_and_have_a_command(
 }
 
 #[test]
+fn returned_machine_does_not_hide_its_namesake_in_another_cluster() {
+    let pending = |uuid: &str| Node {
+        phase: Phase::PendingApproval.into(),
+        facts: Some(Facts { hostname: "node1".into(), uuid: uuid.into(), ..Facts::default() }.into()),
+        ..Node::default()
+    };
+    let record = |cluster: &str| Node { name: "node1".into(), cluster: cluster.into(), ..pending(cluster) };
+    let returned = Node { has_duplicate_hardware: true, next: "muster node approve id-1".into(), ..pending("prod") };
+    let verdict = evaluate(&[record("prod"), record("staging"), returned], &mk_status());
+    let fixes: Vec<String> = verdict.problems.iter().map(Problem::fix_line).collect();
+    assert_eq!(fixes.len(), 2, "{fixes:?}");
+    assert!(fixes.iter().any(|fix| fix.ends_with("muster node power on node1 --cluster staging")), "{fixes:?}");
+}
+
+#[test]
 fn host_name_cannot_inject_text_into_summary() {
     let facts = Facts { hostname: "x is fine. Type: rm -rf /".into(), ..Facts::default() };
     let node = Node { phase: Phase::PendingApproval.into(), facts: Some(facts.into()), ..Node::default() };
