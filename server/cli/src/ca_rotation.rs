@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use muster_model::ca_rotation::AWAITING_CONFIRMATION;
-use muster_proto::admin::v1::{CaRotationPlan, RotateClusterCaRequest, rotate_cluster_ca_request::Mode};
+use muster_proto::admin::v1::{CaRotationPlan, Operation, RotateClusterCaRequest, rotate_cluster_ca_request::Mode};
 
 use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, plain};
@@ -118,7 +118,7 @@ pub(super) async fn run(
             operation::finish(&started.items, args.no_wait, session, console).await?;
         } else {
             for operation in &started.items {
-                follow_to_confirmation(&operation.id, session, console).await?;
+                follow_to_confirmation(operation, session, console).await?;
             }
         }
         if plan.completes {
@@ -132,8 +132,8 @@ pub(super) async fn run(
 }
 
 /// Waits until the operation has applied the confirmed passes.
-async fn follow_to_confirmation(id: &str, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let last = operation::watch(id, session, console).await?;
+async fn follow_to_confirmation(started: &Operation, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let last = operation::watch(started, session, console).await?;
     if last.stage != AWAITING_CONFIRMATION {
         return operation::require_success(last).map(drop);
     }

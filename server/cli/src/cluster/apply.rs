@@ -74,7 +74,7 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     print_document(&response, &enrolments, console)?;
     response.plan.iter().try_for_each(rollout::check_blockers)?;
     for operation in response.operations.iter().filter(|_| args.wait) {
-        let ended = operation::follow(&operation.id, session, console).await?;
+        let ended = operation::follow(operation, session, console).await?;
         console.info(&plain(&ended.message));
     }
     if args.wait {

@@ -341,7 +341,7 @@ async fn follow_rollout(
 ) -> Result<(), Failure> {
     let Some(newest) = operation::newest(&cluster.id, rollout::TYPES, session).await? else { return Ok(()) };
     seen.replace(plain(&format!("the {} {} is running", newest.r#type, newest.id)));
-    let Err(failure) = operation::follow(&newest.id, session, console).await else { return Ok(()) };
+    let Err(failure) = operation::follow(&newest, session, console).await else { return Ok(()) };
     // A newer rollout may have replaced this one, and still reach the goal.
     let is_replaced =
         operation::newest(&cluster.id, rollout::TYPES, session).await?.is_some_and(|it| it.id != newest.id);

@@ -35,30 +35,42 @@ pub(crate) async fn finish(
             )?;
             console.next(&plain(&format!("muster operation wait {}", operation.id)));
         } else {
-            let ended = follow(&operation.id, session, console).await?;
+            let ended = follow(operation, session, console).await?;
             super::print(&ended, &plain(&ended.message), console)?;
         }
     }
     Ok(())
 }
 
-/// Prints the progress of the operation `id` until it has succeeded, and returns it.
+/// Prints the progress of `operation` until it has succeeded, and returns it.
 ///
 /// # Errors
 /// Fails if the operation ends with any other outcome, or stops until a user acts.
-pub(crate) async fn follow(id: &str, session: &Session, console: &mut Console) -> Result<Operation, Failure> {
-    require_success(watch(id, session, console).await?)
+pub(crate) async fn follow(
+    operation: &Operation,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Operation, Failure> {
+    require_success(watch(operation, session, console).await?)
 }
 
-/// Prints the progress of the operation `id` until it has ended or stopped, and returns it.
+/// Prints the progress of `operation` until it has ended or stopped, and returns it.
 ///
 /// # Errors
-/// Fails if no server can be reached.
-pub(crate) async fn watch(id: &str, session: &Session, console: &mut Console) -> Result<Operation, Failure> {
-    let request = GetOperationRequest { operation: id.to_owned() };
+/// Fails if no server can be reached, or if the servers have lost the operation.
+pub(crate) async fn watch(
+    operation: &Operation,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Operation, Failure> {
+    let request = GetOperationRequest { operation: operation.id.clone() };
     let open = async || session.call(async |client| client.operations().watch_operation(request.clone()).await).await;
     let (mut last, mut stopped_since) = (Operation::default(), None::<Instant>);
     let each = |now: Operation, console: &mut Console| {
+        // Servers that have returned to an older state give the same IDs out again.
+        if now.created != operation.created {
+            return Err(lost(operation));
+        }
         print_changes(&last, &now, console)?;
         stopped_since = now.stopped.is_some().then(|| stopped_since.unwrap_or_else(Instant::now));
         let ends =
@@ -68,6 +80,13 @@ pub(crate) async fn watch(id: &str, session: &Session, console: &mut Console) ->
     };
     Box::pin(session.follow(open, console, each)).await?;
     Ok(last)
+}
+
+fn lost(operation: &Operation) -> Failure {
+    let (kind, id) = (&operation.r#type, &operation.id);
+    let message =
+        format!("the outcome of the {kind} is unknown: the servers' data is older, and {id} is now another operation");
+    Failure::new(Exit::Failed, plain(&message)).with_next("muster status")
 }
 
 /// Returns an operation that has succeeded.

@@ -33,6 +33,15 @@ async fn only_a_succeeded_operation_exits_with_zero_and_progress_is_printed_once
 }
 
 #[tokio::test]
+async fn success_of_another_operation_with_the_same_id_fails_the_wait() {
+    let mut world = mk_ending(Outcome::Succeeded);
+    world.operations[2].created.get_or_insert_default().seconds += 1;
+    let ended = run("operation wait op-1", world).await;
+    assert_eq!((ended.failure().exit, ended.out.as_str()), (Exit::Failed, ""));
+    assert!(ended.failure().message.contains("op-1 is now another operation"), "{:?}", ended.failure());
+}
+
+#[tokio::test]
 async fn stopped_operation_fails_the_wait_unless_the_reason_is_transient() {
     for transient in [false, true] {
         let mut world = mk_ending(Outcome::Succeeded);
