@@ -61,6 +61,10 @@ pub(crate) async fn reconcile(
                 PowerStep::AwaitDetach => items(&node["status"]["volumesAttached"]).is_empty(),
                 _ => has_taint(&node) == (step == PowerStep::Taint),
             });
+            // The cache may lag for minutes behind what was just read, if its watch has silently stalled.
+            if !is_done && step != PowerStep::AwaitDetach {
+                Box::pin(update(client, store, id, &name)).await?;
+            }
             let done = AdvancePower { cluster: id.clone(), name, position: Some(position), event: PowerEvent::Done };
             // A refusal means that the work has changed, and any other error that the next round repeats this.
             if is_done && let Err(err) = store.propose(done).await {

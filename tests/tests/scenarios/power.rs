@@ -197,6 +197,19 @@ fn fence_ends_with_a_sign_of_life_and_a_removal_reads_off_again() -> Result<()> 
     fleet.wait_for_output(&["events"], &["deleted these Nodes: w1"]).map(drop)
 }
 
+/// The simulated API server sends no watch event for a taint, like a real one whose watch has stalled.
+#[test]
+#[ignore = "e2e: slow"]
+fn unfence_removes_a_taint_that_no_watch_has_shown() -> Result<()> {
+    let fleet = Fleet::of(1)?;
+    let (mut machines, _) = form_cluster(&fleet, &["cp"], &["w1"], 0)?;
+    let bmc = bind(&fleet, "w1", Vendor::Generic)?;
+    bmc.machine().is_on = true;
+    machines[1].kill()?;
+    fleet.run_ok(&["node", "fence", "w1", "--yes"])?;
+    fleet.run_ok(&["node", "unfence", "w1", "--timeout", "30s"]).map(drop)
+}
+
 #[test]
 #[ignore = "e2e: slow"]
 fn leader_that_is_frozen_after_it_committed_a_power_off_sends_nothing_when_it_resumes() -> Result<()> {
