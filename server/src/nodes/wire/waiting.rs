@@ -84,7 +84,9 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
 fn replacement_command(state: &State, machine: &Node, duplicate: HardwareMatch<'_>) -> Option<String> {
     let HardwareMatch { node, likeness, .. } = duplicate;
     let is_lost = matches!(likeness, Likeness::Same) && node.locked.is_none() && !state.is_only_control_plane(node);
-    (is_lost && state.why_not_replaceable(&node.id).is_some()).then(|| {
+    // After a restore of the fleet, the other control planes must be approved first.
+    let is_connected = state.clusters.get(&node.placement()?.cluster)?.is_connected();
+    (is_lost && is_connected && state.why_not_replaceable(&node.id).is_some()).then(|| {
         let (old, new, key, name) = (&node.id, &machine.id, machine.identity.key, node.label());
         format!("muster node replace {old} --with {new} --fingerprint {key} --name {name} --powered-off")
     })
@@ -188,8 +190,10 @@ fn describe_duplicate(
     let HardwareMatch { node, what, likeness: similarity } = duplicate;
     let replace = || format!("{} --replace", placement_options(state, to));
     let blocker = state.why_not_replaceable(&node.id);
+    // A machine that resumes as its node from a backup keeps its etcd member.
+    let is_approvable = blocker.is_none() || machine.facts.was_node == node.id.as_str();
     let (verdict, options) = match similarity {
-        Likeness::Same | Likeness::Unclear if !node.has_verified_key() => {
+        Likeness::Same | Likeness::Unclear if !node.has_verified_key() && is_approvable => {
             return (machine.message.to_string(), Some(replace()));
         }
         Likeness::Probed => ("is being probed".to_owned(), None),
