@@ -10,6 +10,7 @@ import time
 from . import faults, steps, timeline, workloads  # noqa: F401 (importing faults registers all actions)
 from .invariants import Watcher
 from .lab import Lab
+from .operations import bind_bmcs
 from .user import User
 from .world import World
 
@@ -20,13 +21,14 @@ TAIL = 45
 
 
 def run_round(world, own_steps):
+    bind_bmcs(world)
     world.begin_round()
     threads = []
     for step in own_steps:
         time.sleep(max(0, world.round_started + step.at - time.time()))
         if world.violations:
             return
-        threads.append(world.spawn(lambda step=step: steps.ACTIONS[step.action].run(world, step)))
+        threads.append(world.spawn(lambda step=step: step.run(world)))
     time.sleep(TAIL)
     world.log("the faults end")
     world.calm.set()

@@ -86,7 +86,9 @@ class Watcher:
     def unavailability(self, machine, switched_off):
         if machine in switched_off or self.world.lab.root(machine) is None:
             return "off"
-        if not self.world.has_kubernetes or not self.nodes:
+        if not self.world.has_kubernetes:
+            return "no Node" if self.world.lab.has_left(machine) else None
+        if not self.nodes:
             return None
         if machine not in self.nodes:
             return "no Node"

@@ -17,8 +17,8 @@ POOLS = {"cp": CONTROL_PLANES, "worker": WORKERS}
 # The exit code of a process that `timeout --signal KILL` has ended.
 KILLED = 137
 NOT_FOUND = 127
-# Muster's exit code if no server has answered.
-NO_SERVER = 5
+# Muster's exit codes if the server has refused a request, and if no server has answered.
+REFUSED, NO_SERVER = 3, 5
 
 
 class Unknown(Exception):
@@ -102,6 +102,13 @@ class Lab:
             return (self.root(machine) / path.lstrip("/")).read_text()
         except (OSError, TypeError) as error:
             raise Unknown(f"{machine}: {path}: {error}") from None
+
+    def has_left(self, machine):
+        """Check whether a simulated machine is known to be reset. Its agent's journal stands in for kubelet.conf."""
+        with contextlib.suppress(Unknown):
+            journal = json.loads(self.read(machine, "/var/lib/muster-agent/journal.json"))
+            return not journal["joined"] or any((it["kind"], it["state"]) == ("Decommission", "succeeded") for it in journal["entries"])
+        return False
 
     def power_changes(self):
         lines = (self.work / "power.log").read_text().split("\n")[:-1]

@@ -7,7 +7,7 @@ import time
 
 from . import kubernetes
 from .kubernetes import ADMIN_CONF, Api
-from .lab import CLUSTER, CONTROL_PLANES, NO_SERVER, NODES, WORKERS, Unknown
+from .lab import CLUSTER, CONTROL_PLANES, KILLED, NO_SERVER, NODES, REFUSED, WORKERS, Unknown
 from .steps import action, one_control_plane, one_node, one_worker, some_nodes
 from .workloads import NAMESPACE, failing_probes
 from .world import PATIENCE, eventually
@@ -19,10 +19,18 @@ KUBELET_START = "systemctl show --property InvocationID --value kubelet"
 ANSWER = 20
 # Seconds for which a cautious user keeps a cluster paused after the faults have ended.
 CAUTION = 70
+# How often a persistent user runs a command again, and after how many seconds.
+REPEATS, REPEAT_DELAY = 4, 20
 
 
 def succeeds(world, step, *words):
-    return world.command(*words, limit=step.kill_after or PATIENCE).code == 0
+    code = world.command(*words, limit=step.kill_after or PATIENCE).code
+    for _ in range(REPEATS if step.is_repeated else 0):
+        if code not in (KILLED, REFUSED, NO_SERVER):
+            break
+        time.sleep(REPEAT_DELAY)
+        code = world.command(*words).code
+    return code == 0
 
 
 def verify(world, step, claim, holds, subjects=None):
@@ -86,13 +94,15 @@ def restart_kubelet(world, step):
         verify_real(world, step, "its kubelet has restarted", has_changed(world, KUBELET_START, before))
 
 
-@action(targets=some_nodes, weight=2, kinds=["patch"])
+@action(targets=some_nodes, weight=3, kinds=["patch"])
 def patch(world, step):
     with world.files:
-        # Without a new update, some of the targets may have the last one already.
-        if world.has_kubernetes and (world.package_version == 1 or step.seconds % 2):
+        # A new update appears only if the patch would otherwise have nothing to do, so some targets may have it already.
+        if world.has_kubernetes and world.patched.issuperset(step.targets):
             world.package_version += 1
+            world.patched.clear()
             world.lab.call("publish_update", world.package_version)
+        world.patched.update(step.targets)
         version = world.package_version
     if succeeds(world, step, "node", "patch", *step.targets, "--yes", *step.choose([[], ["--security"]])):
         verify_real(world, step, f"it has version {version}", lambda it: int(world.lab.call("installed", it, "lab-fix").stdout) >= version)
@@ -153,7 +163,7 @@ def configure_hosts(world, step):
         verify_real(world, step, f"it has somaxconn={backlog}", has_value, members(world, NODES))
 
 
-@action(weight=1.5, kinds=["configuration-change"], needs_kubernetes=True)
+@action(weight=2, kinds=["configuration-change"], needs_kubernetes=True)
 def harmful_setting(world, step):
     """Apply a setting that is valid, but breaks Pods, and take it back later."""
     path, value = step.choose([('.host.sysctls["net.bridge.bridge-nf-call-iptables"]', 0), (".kubelet.clusterDNS", ["10.96.0.99"])])
@@ -241,7 +251,7 @@ def power_off(world, step):
     release(world, "node", "power", "on", *step.targets, "--no-wait")
 
 
-@action(targets=some_nodes, kinds=["reinstall", "removal", "install"])
+@action(targets=some_nodes, weight=1.5, kinds=["reinstall", "removal", "install"], allows_trial=False)
 def reinstall(world, step):
     asked = time.time()
     # A lab machine cannot boot from the network. It starts from its disk, and enrols again.
@@ -266,13 +276,17 @@ def remove(world, step):
     remove_node(world, step)
 
 
+def bind_bmcs(world):
+    """Import the site's list of BMCs again, because a removal suspends a machine's binding."""
+    login = ["--username", "muster", "--password-file", world.lab.work / "bmc/password"]
+    world.command("node", "bmc", "import", world.lab.work / "bmcs.csv", *login, "--yes")
+
+
 @action(targets=one_worker, weight=0.5, kinds=["removal", "power", "provision", "install"])
 def provision_again(world, step):
     if not remove_node(world, step):
         return
-    # A removal suspends the binding of the machine's BMC.
-    login = ["--username", "muster", "--password-file", world.lab.work / "bmc/password"]
-    world.command("node", "bmc", "import", world.lab.work / "bmcs.csv", *login, "--yes")
+    bind_bmcs(world)
     if world.command("node", "power", "off", *step.targets, "--yes").code == 0:
         if succeeds(world, step, "node", "provision", *step.targets, "--trust-boot-network", "--yes"):
             verify_real(world, step, "it has a Ready Node", lambda it: kubernetes.is_ready(existing(Api(world.lab).nodes().get(it))))
@@ -294,7 +308,7 @@ def replace(world, step):
         world.calm.wait()
 
 
-@action(weight=1.5)
+@action(weight=2)
 def pause(world, step):
     world.command("cluster", "pause", CLUSTER)
     hold(world, step)
@@ -331,6 +345,8 @@ def restore_fleet(world, step):
     if file := back_up_fleet(world, step):
         hold(world, step)
         with world.servers, world.during("fault", world.lab.servers, "all servers are lost"):
+            # Unlike a real machine, a simulated one resets itself when it is approved again.
+            world.excused.update([] if world.has_kubernetes else NODES)
             world.lab.call("restore_servers", file)
 
 

@@ -21,6 +21,11 @@ class Generator(unittest.TestCase):
         generated = {kind for own in steps.generate("1", "real", 200) for step in own for kind in steps.ACTIONS[step.action].kinds}
         self.assertEqual(generated, documented)
 
+    def test_a_run_of_45_minutes_has_every_common_action(self):
+        common = {name for name, it in steps.ACTIONS.items() if it.weight >= 1}
+        for seed in range(20):
+            self.assertLessEqual(common, {step.action for own in steps.generate(str(seed), "real", 9) for step in own})
+
     def test_a_seed_decides_the_steps(self):
         self.assertEqual(steps.generate("1", "fast", 5), steps.generate("1", "fast", 9)[:5])
         self.assertNotEqual(steps.generate("1", "fast", 5), steps.generate("2", "fast", 5))

@@ -15,7 +15,9 @@ from .world import eventually
 LIMIT = 900
 # Seconds for which the user lets a problem solve itself, and then waits after each command.
 PATIENCE = 20
-# Seconds after which the user also acts on a notice, and gives up a node or an operation.
+# Seconds after which the user also acts on a notice.
+NOTICE_PATIENCE = 100
+# Seconds after which the user gives up a node or an operation.
 LONG_PATIENCE = 240
 READ_ONLY = {"describe", "doctor", "events", "get", "list", "logs", "status", "wait"}
 # The status shows this for a day, to prompt revocations that the test does not make.
@@ -123,7 +125,7 @@ class User:
         for problem in [] if self.world.servers.locked() else self.problems:
             key = (problem["kind"], problem.get("subject"))
             age = now - self.first_seen.setdefault(key, now)
-            patience = {"notice": LONG_PATIENCE, "decide": 0}.get(problem.get("severity"), PATIENCE)
+            patience = {"notice": NOTICE_PATIENCE, "decide": 0}.get(problem.get("severity"), PATIENCE)
             if age < patience or now < self.tried_at.get(key, 0) + PATIENCE:
                 continue
             printed = [shlex.split(command) for step in problem.get("fix", []) for command in step.get("commands", [])]

@@ -9,7 +9,7 @@ import math
 import threading
 import time
 
-from .lab import KILLED, Unknown
+from .lab import KILLED, NODES, Unknown
 
 # Seconds for which a machine still counts as taken after its fault has ended, while it boots and its Pods start.
 RECOVERY = 120
@@ -94,6 +94,8 @@ class World:
         self.schedulable_at = {}
         # The newest version of the package that patches install.
         self.package_version = 1
+        # The machines that a patch has been asked to give that version.
+        self.patched = set(NODES)
         self.numbers = itertools.count(1)
         # Held during an edit of the cluster file or of the package repository.
         self.files = threading.Lock()
