@@ -41,7 +41,8 @@ def verify(world, step, claim, holds, subjects=None):
             eventually(ANSWER, lambda subject=subject: answers.append(holds(subject)) or True)
         if answers and not answers[0]:
             world.violate("exit code 0", f"{step.action} has succeeded, but this is false for {subject}: {claim}")
-        world.log(f"checked {subject}: {claim}" if answers else f"not checked, for lack of an answer from {subject}: {claim}")
+        else:
+            world.log(f"checked {subject}: {claim}" if answers else f"not checked, for lack of an answer from {subject}: {claim}")
 
 
 def verify_real(world, *arguments):
