@@ -346,8 +346,6 @@ def restore_fleet(world, step):
     if file := back_up_fleet(world, step):
         hold(world, step)
         with world.servers, world.during("fault", world.lab.servers, "all servers are lost"):
-            # Unlike a real machine, a simulated one resets itself when it is approved again.
-            world.excused.update([] if world.has_kubernetes else NODES)
             world.lab.call("restore_servers", file)
 
 
