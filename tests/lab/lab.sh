@@ -301,9 +301,9 @@ start_observer() {
 }
 # Gives the observer the current CAs and a new token, as a user must before the old keys are distrusted.
 refresh_observer() {
-  node exec n1 cat /etc/kubernetes/pki/ca.crt >"$WORK/ca.crt"
-  kubectl -n observer create token observer --duration 24h >"$WORK/token"
-  mv "$WORK"/{ca.crt,token} "$WORK/observer/"
+  node exec n1 cat /etc/kubernetes/pki/ca.crt >"$WORK/ca.crt" &&
+    kubectl -n observer create token observer --duration 24h >"$WORK/token" &&
+    mv "$WORK"/{ca.crt,token} "$WORK/observer/"
 }
 wait_for_observer() { check_eventually 180 "the API, DNS and a Service work" "[]" failing_probes "$EPOCHREALTIME"; }
 failing_probes() { local probes; probes=$(observer failing "$1") && echo "[$probes]"; } # SINCE
