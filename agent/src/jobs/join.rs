@@ -17,8 +17,8 @@ use muster_model::release::minor;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::clients::api;
-use crate::host::static_pods::API;
-use crate::host::{commands, manifests};
+use crate::host::static_pods::{API, ETCD};
+use crate::host::{Entry, commands, manifests};
 use crate::instruction::{JobKind, Mode, PayloadFile};
 use crate::jobs::ca_rotation::files::DesiredPki;
 use crate::jobs::configuration::baseline::Baseline;
@@ -38,6 +38,8 @@ use crate::report::{EtcdMembers, Failure, JobResult, Observations, Tristate};
 use argv::{init_remainder, join_arguments, join_remainder};
 use configuration::skip_phases;
 
+/// The kubelet's directory for each Pod's volumes.
+const KUBELET_PODS: &str = "/var/lib/kubelet/pods";
 /// The default timeout of a join step. It exceeds the sum of kubeadm's own timeouts, which is 23
 /// minutes.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -115,6 +117,7 @@ impl Kubeadm {
         let outcome = tokio::select! {
             outcome = self.run_step(job, &pulls, &scrubber, reporter) => outcome,
             never = self.sync_before_promotion(job, &pulls) => match never {},
+            never = self.unblock_etcd_volumes(job, reporter) => match never {},
             never = self.end_kubelet_backoff(job, reporter) => match never {},
         };
         pulls.end(matches!(outcome, Ok(Some(_)))).await;
@@ -270,6 +273,31 @@ impl Kubeadm {
             self.sync_written();
             if let Err(error) = pulls.flush().await {
                 tracing::debug!(%error, "cannot flush the sandbox image");
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// Lets etcd start at once on a control plane that still has the volumes of earlier Pods, as after a restore.
+    /// Never returns.
+    ///
+    /// Such a kubelet reads its Node before each attempt to mount a volume. While the machine waited for its turn,
+    /// the local API server has begun to listen, but cannot answer without etcd, so each read takes 10 s (1.34:
+    /// pkg/kubelet/volumemanager/reconciler/reconstruct.go). Without that server, the read fails immediately.
+    pub(crate) async fn unblock_etcd_volumes(&self, job: &Job, reporter: &JobReporter) -> std::convert::Infallible {
+        let host = self.host.as_ref();
+        let has_volumes =
+            |pod: &Entry| host.entries(&format!("{KUBELET_PODS}/{}/volumes", pod.name)).is_ok_and(|it| !it.is_empty());
+        if job.kind == JobKind::JoinEtcd && host.entries(KUBELET_PODS).unwrap_or_default().iter().any(has_volumes) {
+            while !host.exists(&ETCD.manifest()) {
+                sleep(API_POLL_INTERVAL).await;
+            }
+            if let Some(server) = API.process(host).filter(|_| ETCD.process(host).is_none())
+                && host.end_pod_process(&server, true).is_ok()
+            {
+                reporter.line("restarting the kubelet and the API server, so that etcd starts at once".to_owned());
+                // A new kubelet starts the API server again without a backoff.
+                commands::output(host, "systemctl", &["try-restart", "kubelet"]).await;
             }
         }
         std::future::pending().await

@@ -47,6 +47,8 @@ struct FakeHost {
     locked: &'static str,
     /// Unresponsive etcd members. If there are any, the local member counts as running.
     silent: Vec<String>,
+    /// The static Pods that have a process.
+    running: Mutex<Vec<&'static str>>,
     /// The runtime's images. `None` if the container runtime is unreachable.
     images: Mutex<Option<Vec<String>>>,
     /// The clock. Every file was written at 0.
@@ -130,8 +132,15 @@ impl Host for FakeHost {
     fn is_locked(&self, path: &str) -> bool {
         path == self.locked
     }
-    fn pod_processes(&self, _: &[&'static str]) -> Vec<host::PodProcess> {
-        self.silent.iter().map(|_| host::PodProcess { program: "etcd", pid: 1, started_ms: 0 }).collect()
+    fn pod_processes(&self, names: &[&'static str]) -> Vec<host::PodProcess> {
+        let running = self.running.lock().unwrap();
+        let programs =
+            running.iter().copied().filter(|it| names.contains(it)).chain(self.silent.iter().map(|_| "etcd"));
+        programs.map(|program| host::PodProcess { program, pid: 1, started_ms: 0 }).collect()
+    }
+    fn end_pod_process(&self, process: &host::PodProcess, _: bool) -> io::Result<()> {
+        self.running.lock().unwrap().retain(|program| *program != process.program);
+        Ok(())
     }
     fn port_in_use(&self, _: u16) -> bool {
         false
@@ -414,5 +423,26 @@ async fn kubelet_of_a_joining_control_plane_is_restarted_once_when_its_api_serve
         tokio::time::timeout(Duration::from_secs(10), kubeadm.end_kubelet_backoff(&job, &reporter)).await.unwrap_err();
         let calls = host.calls.lock().unwrap();
         assert_eq!(calls.iter().filter(|call| *call == "systemctl try-restart kubelet").count(), expected, "{calls:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn api_server_is_restarted_for_etcd_only_if_it_blocks_the_kubelets_volumes() {
+    const VOLUME: &str = "/var/lib/kubelet/pods/1/volumes/kubernetes.io~projected/token";
+    const MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
+    for (files, running, restarts) in [
+        (&[VOLUME, MANIFEST][..], &["kube-apiserver"][..], true),
+        (&[VOLUME, MANIFEST], &["kube-apiserver", "etcd"], false),
+        (&[VOLUME, MANIFEST], &[], false),
+        (&[VOLUME], &["kube-apiserver"], false),
+        (&["/var/lib/kubelet/pods/1/etc-hosts", MANIFEST], &["kube-apiserver"], false),
+    ] {
+        let files = Mutex::new(files.iter().map(|path| ((*path).to_owned(), Vec::new())).collect());
+        let host = Arc::new(FakeHost { files, running: Mutex::new(running.to_vec()), ..FakeHost::default() });
+        let (kubeadm, job) = (Kubeadm::new(host.clone()), mk_job(JobKind::JoinEtcd, Mode::Fresh, Payload::default()));
+        let reporter = JobReporter::new(job.key.clone(), mpsc::channel(1).0);
+        tokio::time::timeout(Duration::from_secs(10), kubeadm.unblock_etcd_volumes(&job, &reporter)).await.unwrap_err();
+        let has_ended = host.running.lock().unwrap().len() < running.len();
+        assert_eq!((has_ended, host.calls() == ["systemctl try-restart kubelet"]), (restarts, restarts), "{running:?}");
     }
 }
