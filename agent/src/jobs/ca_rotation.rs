@@ -31,6 +31,8 @@ use crate::jobs::{Job, JobReporter, failed, write_failure};
 use crate::report::{JobResult, Observations};
 use files::{CLIENT_DATA, DesiredPki, Field, embed, embedded};
 
+const NO_HEARTBEAT: &str = "the kubelet does not renew its Lease with the new keys: see `journalctl -u kubelet`";
+
 impl Kubeadm {
     /// Runs `update-control-plane-pki` or `update-kubelet-pki`.
     pub(crate) async fn update_pki(&self, job: &Job, reporter: &JobReporter) -> JobResult {
@@ -57,10 +59,16 @@ impl Upgrade<'_> {
         self.phase("certificates");
         let (own, Revisions { control_plane, kubelet }) = (certificates::revisions(self.host), pki.update.revisions);
         let (observed, restarted, loaded) = if self.job.kind == JobKind::UpdateControlPlanePki {
-            let (restarted, old) = Box::pin(self.update_control_plane_pki(&pki)).await?;
+            let (old_kubelet, kubelet_cas) = (self.host.process_id("kubelet"), self.cas_for_kubelet(&pki));
+            let (restarted, old) = Box::pin(self.update_control_plane_pki(&pki, kubelet_cas)).await?;
             let observed = Box::pin(self.observe(Goal::ControlPlaneKeys(&old))).await?;
             Box::pin(self.restart_added_pods(&pki)).await?;
-            (observed, restarted, Revisions { control_plane, ..own })
+            // If nothing has restarted, as in a resumed job, the kubelet gets its own job.
+            let kubelet = match kubelet_cas.filter(|_| !old.is_empty()) {
+                Some(bundle) => Box::pin(self.verify_kubelet_cas(bundle, old_kubelet)).await.map(|()| kubelet)?,
+                None => own.kubelet,
+            };
+            (observed, restarted, Revisions { control_plane, kubelet })
         } else {
             let old = self.host.process_id("kubelet");
             Box::pin(self.update_kubelet_pki(&pki)).await?;
@@ -71,8 +79,32 @@ impl Upgrade<'_> {
         Ok(observed.done(format!("the node has the cluster's current keys; restarted: {restarted}")))
     }
 
+    /// Returns the cluster's CAs if a control plane's job can give them to its kubelet, which then needs nothing else.
+    fn cas_for_kubelet<'p>(&self, pki: &DesiredPki<'p>) -> Option<&'p [u8]> {
+        let is_sufficient = |bundle: &&[u8]| {
+            is_current(self.host, KUBELET, bundle)
+                && kubelet_certificate::foreign(self.host, bundle).is_ok_and(|paths| paths.is_empty())
+                && !signer::is_suspended(self.host)
+        };
+        pki.bundle(CA).filter(|_| pki.update.includes_kubelet).filter(is_sufficient)
+    }
+
+    /// Checks that a new kubelet runs with the CAs in `bundle`, and reaches the API.
+    async fn verify_kubelet_cas(&self, bundle: &[u8], old_kubelet: Option<i32>) -> Result<(), JobResult> {
+        let content = read_content(self.host, KUBELET).unwrap_or_default();
+        if embedded(&content, Field::Cas).is_some_and(|cas| *cas != STANDARD.encode(bundle)) {
+            return Err(failed(Cause::LocalChanges, format!("{KUBELET} was changed during the update: retry it")));
+        }
+        self.await_heartbeat(NO_HEARTBEAT).await?;
+        Box::pin(self.observe(Goal::Kubeconfig(old_kubelet))).await.map(drop)
+    }
+
     /// Returns the names of the restarted components, and their earlier processes.
-    async fn update_control_plane_pki(&self, pki: &DesiredPki<'_>) -> Result<(String, Vec<PodProcess>), JobResult> {
+    async fn update_control_plane_pki(
+        &self,
+        pki: &DesiredPki<'_>,
+        kubelet_cas: Option<&[u8]>,
+    ) -> Result<(String, Vec<PodProcess>), JobResult> {
         let (host, mut change) = (self.host, Change::keeping_baseline(self.host, Scope::ControlPlane));
         self.check_processes_visible(&PODS)?;
         let reissued = Box::pin(self.reissue_leaves(pki, &mut change)).await;
@@ -86,6 +118,9 @@ impl Upgrade<'_> {
             return Ok((change.describe_restarts(), Vec::new()));
         }
         pki.check_control_plane(host)?;
+        if let Some(bundle) = kubelet_cas {
+            embed(host, &mut change, KUBELET, Field::Cas, &STANDARD.encode(bundle))?;
+        }
         // Components reload some of these files, but only a restart tests them on new connections.
         let changes_etcd = change.files.keys().any(|path| path.starts_with(&format!("{PKI}/etcd/")));
         change.pods.extend(PODS.into_iter().filter(|pod| *pod != ETCD || changes_etcd));
@@ -184,8 +219,7 @@ impl Upgrade<'_> {
         Box::pin(self.resume_signing()).await?;
         let restart = async {
             Box::pin(self.restart(&[], async { Ok(()) })).await?;
-            self.await_heartbeat("the kubelet does not renew its Lease with the new keys: see `journalctl -u kubelet`")
-                .await
+            self.await_heartbeat(NO_HEARTBEAT).await
         };
         // Without an overlap, Pods that use the API fail until the leader restarts them.
         if pki.update.has_overlap {

@@ -99,6 +99,8 @@ pub struct PkiUpdate {
     pub keys: BTreeSet<SigningKey>,
     /// Whether the other nodes accept this node's credentials both before and after the update.
     pub has_overlap: bool,
+    /// Whether a control plane's job may also update its kubelet, because no signer changes.
+    pub includes_kubelet: bool,
     /// Whether the cluster CA is being replaced without an overlap, so that no older bootstrap token or CSR may
     /// obtain a certificate.
     pub is_compromised: bool,

@@ -40,6 +40,13 @@ impl Cluster {
         self.maintenance.running()?.rotation.as_ref()
     }
 
+    /// Checks whether the running pass changes only which keys are trusted, and is not part of an undo. Kubelets then
+    /// need not wait for every control plane.
+    pub fn keeps_signers(&self) -> bool {
+        let keeps = |it: &Rotation| matches!(it.pass, RotationPass::Trust | RotationPass::Distrust) && !it.is_undone;
+        self.rolling_rotation().is_some() && self.pki.rotation.as_ref().is_some_and(keeps)
+    }
+
     /// Checks whether the unfinished rotation includes `key`.
     pub fn is_rotating(&self, key: SigningKey) -> bool {
         self.pki.rotation.as_ref().is_some_and(|rotation| rotation.keys.contains_key(&key))

@@ -64,7 +64,7 @@ impl Simulator {
             return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
         let target = || job.argument.update_target().cloned().unwrap_or_default();
-        let pki = || DesiredPki::of(&job.payload).map(|pki| pki.update.revisions).unwrap_or_default();
+        let pki = || DesiredPki::of(&job.payload).map(|pki| pki.update).unwrap_or_default();
         let mut versions = self.versions();
         match (job.kind, self.fault_value("Boots=")) {
             // A configuration change keeps all versions.
@@ -74,8 +74,9 @@ impl Simulator {
                 versions.kubelet = self.fault_value("Runs=").unwrap_or_else(|| job.kubernetes_version.clone());
                 versions.api_server = if target().control_plane { versions.kubelet.clone() } else { String::new() };
             }
-            (JobKind::UpdateControlPlanePki, _) => versions.pki.control_plane = pki().control_plane,
-            (JobKind::UpdateKubeletPki, _) => versions.pki.kubelet = pki().kubelet,
+            (JobKind::UpdateControlPlanePki, _) if pki().includes_kubelet => versions.pki = pki().revisions,
+            (JobKind::UpdateControlPlanePki, _) => versions.pki.control_plane = pki().revisions.control_plane,
+            (JobKind::UpdateKubeletPki, _) => versions.pki.kubelet = pki().revisions.kubelet,
             (JobKind::UpgradeEtcd, _) => versions.has_new_etcd = true,
             (JobKind::UpdateControlPlane, _) => versions.api_server = target().version,
             (JobKind::UpdateKubelet, _) => versions.kubelet = target().version,

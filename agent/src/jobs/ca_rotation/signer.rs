@@ -39,6 +39,11 @@ pub(super) fn suspend(host: &dyn Host, change: &mut Change) {
     change.ensure(host, &path, 0o600, manifest.replace(SUSPENDED, ENABLED).replace(ENABLED, SUSPENDED).as_bytes());
 }
 
+/// Checks whether this machine's controller manager signs no CSR.
+pub(super) fn is_suspended(host: &dyn Host) -> bool {
+    read_text(host, &CONTROLLER_MANAGER.manifest()).contains(SUSPENDED)
+}
+
 impl Upgrade<'_> {
     /// Deletes all bootstrap tokens and CSRs, and then lets the controller manager sign again. Does nothing
     /// unless signing is suspended on this machine.

@@ -191,15 +191,17 @@ pub(crate) fn enable_rotation(host: &dyn Host) -> io::Result<()> {
 /// Deletes the kubelet's earlier client certificates and its serving certificates, unless the first CA of
 /// `bundle` has signed them. The kubelet requests a new serving certificate, and [`repair`] finds no old one.
 pub(crate) fn remove_foreign(host: &dyn Host, bundle: &[u8]) -> io::Result<()> {
-    let entries = host.entries(DIRECTORY)?.into_iter().map(|entry| entry.name);
-    for name in entries.filter(|name| name.starts_with(ROTATED_PREFIX) || name.starts_with("kubelet-server-")) {
-        let path = format!("{DIRECTORY}/{name}");
-        if !CertificateDer::from_pem_slice(read_text(host, &path).as_bytes()).is_ok_and(|it| is_signed_by(&it, bundle))
-        {
-            host.remove(&path)?;
-        }
-    }
-    Ok(())
+    foreign(host, bundle)?.iter().try_for_each(|path| host.remove(path))
+}
+
+/// Returns the paths of the certificates that [`remove_foreign`] deletes.
+pub(crate) fn foreign(host: &dyn Host, bundle: &[u8]) -> io::Result<Vec<String>> {
+    let names = host.entries(DIRECTORY)?.into_iter().map(|entry| entry.name);
+    let rotated = names.filter(|name| name.starts_with(ROTATED_PREFIX) || name.starts_with("kubelet-server-"));
+    let is_foreign = |path: &String| {
+        !CertificateDer::from_pem_slice(read_text(host, path).as_bytes()).is_ok_and(|it| is_signed_by(&it, bundle))
+    };
+    Ok(rotated.map(|name| format!("{DIRECTORY}/{name}")).filter(is_foreign).collect())
 }
 
 fn has_certificate_and_key(pem: &[u8]) -> bool {

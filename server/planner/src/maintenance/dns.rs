@@ -41,7 +41,9 @@ pub(super) fn precedes_rotation(cluster: &Cluster) -> bool {
 /// Returns the work that needs the gate now, if any.
 #[must_use]
 pub fn need(state: &State, cluster: &Cluster) -> Option<DnsNeed> {
-    need_of_rollout(state, cluster).or_else(|| state.open_operations(&cluster.id).find_map(need_of_operation))
+    need_of_rollout(state, cluster)
+        .or_else(|| state.open_operations(&cluster.id).find_map(need_of_operation))
+        .or_else(|| need_of_drains(cluster))
 }
 
 fn need_of_rollout(state: &State, cluster: &Cluster) -> Option<DnsNeed> {
@@ -54,6 +56,12 @@ fn need_of_rollout(state: &State, cluster: &Cluster) -> Option<DnsNeed> {
     }
     let needs = cluster.needs();
     state.nodes_of(&cluster.id).any(|node| needs(node).contains(JobKind::UpdateKubeconfigs)).then_some(need)
+}
+
+/// Returns the need of a rollout to know the replicas' Nodes, which it drains last.
+fn need_of_drains(cluster: &Cluster) -> Option<DnsNeed> {
+    let record = &cluster.maintenance;
+    Some(DnsNeed { since_ms: record.stage_ms(), spreads: false, overrides: record.running()?.overrides() })
 }
 
 fn need_of_operation(operation: &Operation) -> Option<DnsNeed> {

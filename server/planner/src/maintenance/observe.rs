@@ -118,6 +118,7 @@ fn rollout_view(state: &State, cluster: &Cluster, machines: &[NodeView]) -> Opti
         },
         stage,
         overrides: rollout.overrides(),
+        workers_overlap: state.may_workers_rotate_early(cluster),
         has_unready_addon: record.gate.addons.is_some(),
         has_node_ahead: match rollout.rotation {
             Some(_) => state.why_keys_are_stale(cluster).is_some(),
@@ -194,7 +195,9 @@ fn node_view(state: &State, cluster: &Cluster, node: &Node, needs: JobKinds, now
         serves_dns: cluster.maintenance.gate.dns_nodes.iter().any(|it| it == name),
         request: state.request_of(cluster, node, now_ms),
         cycle: state.cycle_view(cluster, node, now_ms),
-        restarts_kubelet: node.open_jobs().any(|job| dns::concerns(job.kind)),
+        restarts_kubelet: node
+            .open_jobs()
+            .any(|job| dns::concerns(job.kind) || job.kind == JobKind::UpdateControlPlanePki),
         step_canary: None,
         left_out: None,
         task: tasks::due(state, cluster, node, now_ms),

@@ -27,6 +27,8 @@ pub enum Nodes {
     /// The control planes, one after another in the order of their domains and names. An interrupted
     /// one is therefore picked again.
     ControlPlanes,
+    /// The workers, as many at a time as the disruption policy allows.
+    Workers,
     /// One canary in each pool, one pool after another and workers first. The rest of a pool follows
     /// its canary, as many at a time as the disruption policy allows.
     CanariesFirst,
@@ -79,6 +81,8 @@ impl Pass {
 const PREPARE: Pass = Pass::new(Nodes::All, JobKind::PrepareUpdate).with_late_nodes().until(Gate::Schedule);
 const CONTROL_PLANES: Pass = Pass::new(Nodes::ControlPlanes, JobKind::UpdateControlPlane).with_late_nodes();
 const KUBELETS: Pass = Pass::new(Nodes::All, JobKind::UpdateKubelet).drained();
+/// The part of a rotation's last job that may overlap the control planes' jobs.
+pub(super) const WORKER_KEYS: Pass = Pass::new(Nodes::Workers, JobKind::UpdateKubeletPki);
 
 /// The passes for one Kubernetes version, each with the stage that users see while it runs.
 pub const UPGRADE: &[(Stage, Pass)] = &[

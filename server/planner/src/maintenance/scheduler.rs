@@ -279,11 +279,18 @@ impl<'a> Scheduler<'a> {
         }
     }
 
+    /// Checks whether the DNS gate applies to `job`. A control plane's job restarts its kubelet too, which matters
+    /// once workers run beside it.
+    fn restarts_kubelet(&self, job: JobKind) -> bool {
+        let overlaps = self.view.rollout.as_ref().is_some_and(|rollout| rollout.workers_overlap);
+        dns::concerns(job) || (job == JobKind::UpdateControlPlanePki && overlaps)
+    }
+
     /// Checks the DNS gate for a job without a drain, and records the reason for waiting if it is closed.
     fn passes_dns_gate(&mut self, at: usize, job: JobKind, overrides: &[Override]) -> bool {
         let machine = &self.view.nodes[at];
         // A replica on a Node that is not Ready serves nobody.
-        if !dns::concerns(job) || machine.readiness == Readiness::NotReady {
+        if !self.restarts_kubelet(job) || machine.readiness == Readiness::NotReady {
             return true;
         }
         let is_urgent = overrides.contains(&Override::Now) || overrides.contains(&Override::Repair);
@@ -320,7 +327,7 @@ impl<'a> Scheduler<'a> {
             self.pools[machine.pool].usage.occupy(machine.availability);
             self.busy_domains.insert(machine.domain);
         }
-        if dns::concerns(kind) {
+        if self.restarts_kubelet(kind) {
             self.kubelet_restarts.insert(at);
         }
         if machine.is_control_plane() && kind.lock().is_some() {

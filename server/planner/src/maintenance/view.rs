@@ -73,6 +73,8 @@ pub struct RolloutView {
     pub stage: Stage,
     /// The rollout's overrides of the disruption policy.
     pub overrides: &'static [Override],
+    /// Whether the workers may run the pass after that of the control planes while that one continues.
+    pub workers_overlap: bool,
     /// Whether an add-on that was ready when the rollout began was last seen not to be.
     pub has_unready_addon: bool,
     /// Whether a node runs a later configuration than the records know, which stops the rollout.

@@ -127,12 +127,14 @@ impl Model {
     }
 
     pub(super) fn update_pki(&mut self, at: usize, kind: JobKind) -> Result<(), String> {
+        let includes_kubelet = self.cluster().keeps_signers();
         let (new, own) = (Trust::of(self.cluster()), &mut self.machines[at].disk.trust);
         if own.revisions.control_plane > new.revisions.control_plane {
             return Err("the machine has later keys".to_owned());
         } else if kind == JobKind::UpdateControlPlanePki {
             (own.control_plane, own.revisions.control_plane) = (new.control_plane, new.revisions.control_plane);
-        } else {
+        }
+        if kind == JobKind::UpdateKubeletPki || (includes_kubelet && own.kubelet.first() == new.kubelet.first()) {
             (own.kubelet, own.revisions.kubelet) = (new.kubelet, new.revisions.kubelet);
         }
         Ok(())
@@ -238,9 +240,27 @@ fn kubelets_of_the_dns_replicas_never_restart_together() {
     for _ in 0..120 {
         model.run_ops(&[Op::Tick(1)]);
         let jobs = [0, WORKER].into_iter().flat_map(|at| model.node(at).unwrap().open_jobs());
-        most = most.max(jobs.filter(|job| job.kind == JobKind::UpdateKubeletPki).count());
+        most = most.max(jobs.filter(|job| job.kind.updates_pki()).count());
     }
     assert_eq!(most, 1);
+}
+
+#[test]
+fn workers_overlap_the_later_control_planes_only_while_no_signer_changes() {
+    let (mut model, mut overlapping) = (Model::after(&[]), BTreeSet::new());
+    let confirmed_passes = || std::iter::once(NEXT).chain(std::iter::repeat_n(Op::Tick(1), 200));
+    for op in confirmed_passes().chain(confirmed_passes()) {
+        model.run_ops(&[op]);
+        let (state, cluster) = (&model.world.state, model.cluster());
+        let lacks_keys = |node: &&Node| cluster.lacks_keys(node, JobKind::UpdateControlPlanePki);
+        let outdated = state.control_planes(&cluster.id).filter(lacks_keys).count();
+        let mut jobs = state.nodes_of(&cluster.id).flat_map(Node::open_jobs);
+        if outdated > 0 && jobs.any(|job| job.kind == JobKind::UpdateKubeletPki) {
+            assert!(outdated < 3, "{}", model.describe());
+            overlapping.extend(cluster.rotation_pass());
+        }
+    }
+    assert_eq!(overlapping, [RotationPass::Trust, RotationPass::Distrust].into());
 }
 
 #[test]

@@ -70,6 +70,7 @@ pub(super) fn update(cluster: &Cluster, is_included: impl Fn(&SigningKey) -> boo
         revisions: pki.revisions,
         keys: pki.rotated.iter().copied().filter(is_included).collect(),
         has_overlap: cluster.rotation_pass().is_some_and(|pass| pass != RotationPass::Replace),
+        includes_kubelet: cluster.keeps_signers(),
         is_compromised: cluster.rotation_pass() == Some(RotationPass::Replace)
             && cluster.is_rotating(SigningKey::Cluster),
         cross_signed: reissuing.map(|rotation| rotation.cross_signed.clone()).unwrap_or_default(),

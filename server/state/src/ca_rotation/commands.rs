@@ -137,6 +137,14 @@ impl State {
         next <= until
     }
 
+    /// Checks whether workers may load the keys of the running pass before all control planes have: no signer
+    /// changes, and one control plane has completed the pass.
+    pub fn may_workers_rotate_early(&self, cluster: &Cluster) -> bool {
+        let rollout = cluster.maintenance.running().filter(|_| cluster.keeps_signers());
+        let has_passed = |node: &Node| rollout.is_some_and(|it| node.has_done(it, JobKind::UpdateControlPlanePki));
+        self.control_planes(&cluster.id).any(has_passed)
+    }
+
     /// Gives a node a job of the rotation's running rollout.
     pub(crate) fn start_rotation_job(
         &mut self,
@@ -149,7 +157,9 @@ impl State {
             return require(false);
         };
         // A kubelet that restarts earlier could get tokens from an API server with the old key.
-        let is_in_order = kind == JobKind::UpdateControlPlanePki || self.are_control_planes_updated(cluster);
+        let is_in_order = kind == JobKind::UpdateControlPlanePki
+            || self.are_control_planes_updated(cluster)
+            || (!node.is_control_plane() && self.may_workers_rotate_early(cluster));
         let is_idle = node.maintenance_job().is_none() && node.maintenance.failure.is_none();
         require(cluster.rotation_needs(rollout, node).contains(kind) && is_in_order && is_idle)?;
         let permit = self.permit(id, kind, rollout.overrides())?;

@@ -12,7 +12,7 @@ use super::Scheduler;
 use crate::maintenance::{
     Activity, Agent, DnsView, Etcd, Exemption, Health, Move, NodeView, RolloutView, UpdateResult, Wait,
     canary::{CanaryGroup, Trial},
-    passes::{Gate, Nodes, Pass},
+    passes::{Gate, Nodes, Pass, WORKER_KEYS},
 };
 
 /// The number of batches of `maxUnavailable` workers that a pool prepares ahead of its drains. With 2,
@@ -39,7 +39,11 @@ enum Verdict {
 impl Pass {
     fn includes(&self, machine: &NodeView) -> bool {
         self.job.is_some_and(|job| machine.needs.contains(job))
-            && (self.nodes != Nodes::ControlPlanes || machine.is_control_plane())
+            && match self.nodes {
+                Nodes::ControlPlanes => machine.is_control_plane(),
+                Nodes::Workers => !machine.is_control_plane(),
+                Nodes::All | Nodes::CanariesFirst => true,
+            }
     }
 }
 
@@ -74,6 +78,10 @@ impl<'a> Scheduler<'a> {
             {
                 return Some(Next::Cycles(*pass));
             } else if !self.run_pass(pass, rollout) {
+                // A control plane is planned first, so that the workers' jobs cannot starve it.
+                if rollout.workers_overlap && *stage == Stage::ControlPlanes {
+                    self.run_pass(&WORKER_KEYS, rollout);
+                }
                 return None;
             }
             match pass.gate.map_or(Verdict::Open, |gate| self.check_gate(gate, rollout)) {
@@ -180,7 +188,10 @@ impl<'a> Scheduler<'a> {
     pub(super) fn start_update_cycles(&mut self, pass: Pass) {
         let overrides: &[Override] = self.view.rollout.as_ref().map_or(&[], |rollout| rollout.overrides);
         let is_ready = |it: &NodeView| it.request.is_none() && !it.needs.contains(JobKind::PrepareUpdate);
-        for (at, _) in self.idle_machines().filter(|(_, it)| pass.includes(it) && is_ready(it)) {
+        let mut pending: Vec<_> = self.idle_machines().filter(|(_, it)| pass.includes(it) && is_ready(it)).collect();
+        // A DNS replica that is evicted last lands on an updated node, and so moves only once.
+        pending.sort_by_key(|(_, it)| (it.domain, it.serves_dns));
+        for (at, _) in pending {
             if self.is_scheduled(overrides) {
                 self.start_cycle(at, Purpose::Update, overrides);
             }

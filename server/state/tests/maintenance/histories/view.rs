@@ -97,6 +97,7 @@ impl Cluster {
         let mut pools: Vec<PoolView> = self.budgets.iter().map(pool).collect();
         machines.iter().for_each(|it| pools[it.pool].usage.add(it.availability));
         let rollout = self.stage.map(|stage| RolloutView {
+            workers_overlap: false,
             passes: UPGRADE,
             stage,
             overrides: &[],
