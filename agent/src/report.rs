@@ -149,6 +149,10 @@ pub struct Observations {
     /// The result of `prepare-patch` or `patch`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patch: Option<Box<PatchResult>>,
+    /// Whether a job that restarts a control plane's kubelet ran without an interruption, and left the process of
+    /// every static Pod running.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub kept_static_pods: bool,
     /// The effect that the running system has shown. It is checked when the job ends, and is not reported.
     #[serde(skip)]
     pub effect: Option<Effect>,

@@ -2,12 +2,20 @@
 
 use muster_model::{Cause, JobArgument};
 
-use crate::instruction::JobKind;
+use crate::host::Host;
+use crate::host::static_pods::PODS;
+use crate::instruction::{JobKind, Mode};
 use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::{Kubeadm, cni_state, kubelet_certificate, resolver};
 use crate::jobs::virtual_ip::{self, preflight};
 use crate::jobs::{Job, JobReporter, etcd_backup, failed, host_settings, os_install, update};
-use crate::report::JobResult;
+use crate::report::{JobResult, Observations};
+
+/// Returns the IDs of the static Pods' processes. Returns `None` on a worker, and if a Pod has no process.
+fn control_plane_processes(host: &dyn Host) -> Option<Vec<i32>> {
+    let pods = PODS.into_iter().filter(|pod| host.exists(&pod.manifest()));
+    pods.map(|pod| Some(pod.process(host)?.pid)).collect::<Option<Vec<i32>>>().filter(|pids| !pids.is_empty())
+}
 
 impl Kubeadm {
     /// Executes `job`, reporting progress to `reporter`. Cleans up after a partially failed join.
@@ -20,6 +28,11 @@ impl Kubeadm {
         // In a restore, the leader observes that the restarted kubelet has registered again.
         let effect = kind.effect().filter(|_| !matches!(job.argument, JobArgument::Restore(_)));
         let (deadline, stop) = (Deadline::of(&job, reporter), job.stop.clone());
+        let restarts_only_kubelet =
+            matches!(kind, JobKind::UpdateKubelet | JobKind::UpdateKubeletPki | JobKind::RestartKubelet);
+        // An interrupted run may already have restarted them.
+        let pods_before =
+            (restarts_only_kubelet && job.mode == Mode::Fresh).then(|| control_plane_processes(host)).flatten();
         let work = Box::pin(self.dispatch(job, reporter));
         let outcome = if resolver::may_be_inherited_by(kind) {
             deadline.enforce(&stop, Box::pin(resolver::provide_during(host, reporter, work))).await
@@ -37,7 +50,8 @@ impl Kubeadm {
             }
             JobResult::Succeeded(seen) => {
                 seen.effect.into_iter().for_each(|effect| reporter.line(format!("[observe] {effect}")));
-                JobResult::Succeeded(seen)
+                let kept_static_pods = pods_before.is_some() && pods_before == control_plane_processes(host);
+                JobResult::Succeeded(Observations { kept_static_pods, ..seen })
             }
             JobResult::Failed(failure) if !kind.is_read_only() => {
                 JobResult::Failed(Box::pin(self.explain(failure)).await)

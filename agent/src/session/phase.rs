@@ -255,7 +255,13 @@ impl Decider {
         }
         // A partial join must be reset first. A cluster member is never reset; its join is rejected
         // instead.
-        let mode = if kind.begins_join() && self.journal.has_partial_join() { Mode::GiveUp } else { Mode::Fresh };
+        let mode = if kind.begins_join() && self.journal.has_partial_join() {
+            Mode::GiveUp
+        } else if !kind.is_step() && self.journal.entries.contains_key(&key) {
+            Mode::Remainder
+        } else {
+            Mode::Fresh
+        };
         self.open(key, kind, mode, actions);
     }
 

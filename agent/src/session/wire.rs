@@ -159,6 +159,7 @@ pub fn report(report: Report) -> join::Report {
             message.etcd_members = seen.members.map(|listed| members(*listed));
             message.node = seen.node.map(|observed| node(*observed));
             message.summary = seen.summary;
+            message.kept_static_pods = seen.kept_static_pods;
             message.patch = seen.patch.map(|result| {
                 let PatchResult { packages, has_downloads, has_other_updates, needs_reboot, kernel } = *result;
                 join::PatchResult { packages, has_downloads, has_other_updates, needs_reboot, kernel }

@@ -16,6 +16,9 @@ use crate::{ClusterSpec, Pool, Role, check::Faults};
 
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const DAY_MINUTES: i64 = 24 * 60;
+const WEEK_MINUTES: u64 = 7 * 24 * 60;
+/// How far ahead the windows that work needs are counted.
+const COUNTED_WEEKS_MAX: usize = 52;
 /// The default `maxUnavailable` of a pool, in percent.
 const DEFAULT_PERCENT: u64 = 10;
 /// The maximum number of maintenance windows in a cluster file, enough for 4 on each day of the
@@ -108,6 +111,24 @@ impl ClusterSpec {
         self.maintenance.is_empty() || windows.any(|window| window.contains(unix_ms))
     }
 
+    /// Counts the maintenance windows that work of this duration needs, if it may begin at `unix_ms`. Windows that
+    /// adjoin count as one, and an open one only with the time that it has left. Returns 0 if none are configured.
+    #[must_use]
+    pub fn maintenance_windows_for(&self, seconds: u32, unix_ms: u64) -> u32 {
+        let windows: Vec<Window> = self.maintenance.iter().filter_map(|text| Window::parse(text)).collect();
+        let is_open = |minute: u64| windows.iter().any(|window| window.contains(unix_ms + minute * 60_000));
+        let week: Vec<bool> = (0..WEEK_MINUTES).map(is_open).collect();
+        let (mut left, mut count, mut was_open) = (seconds.div_ceil(60).max(1), 0, false);
+        for is_open in std::iter::repeat_n(&week, COUNTED_WEEKS_MAX).flatten() {
+            count += u32::from(*is_open && !was_open);
+            (left, was_open) = (left - u32::from(*is_open), *is_open);
+            if left == 0 {
+                break;
+            }
+        }
+        count
+    }
+
     pub(crate) fn check_maintenance(&self, faults: &mut Faults) {
         if self.maintenance.len() > WINDOWS_MAX {
             faults.add("spec.maintenance", format!("has more than {WINDOWS_MAX} entries"));
@@ -160,6 +181,19 @@ mod tests {
         assert_eq!(inside, [false, false, true, true, false, false]);
         let east = Window::parse("sun-mon 00:00-24:00 +05:30").unwrap();
         assert_eq!([at(5, 18, 29), at(5, 18, 30), at(7, 18, 30)].map(|at| east.contains(at)), [false, true, false]);
+    }
+
+    #[test]
+    fn work_needs_as_many_windows_as_it_takes_to_fill_their_open_time() {
+        let needs = |windows: &[&str], minutes: u32, from| {
+            let maintenance = windows.iter().map(|it| (*it).to_owned()).collect();
+            ClusterSpec { maintenance, ..ClusterSpec::default() }.maintenance_windows_for(minutes * 60, from)
+        };
+        let noon = at(0, 12, 0);
+        assert_eq!([120, 121, 500].map(|minutes| needs(&["Sat 02:00-04:00"], minutes, noon)), [1, 2, 5]);
+        assert_eq!(needs(&["11:00-12:10"], 30, noon), 2, "the open window has 10 minutes left");
+        assert_eq!(needs(&["Sat,Sun 00:00-24:00"], 30 * 60, noon), 1);
+        assert_eq!(needs(&[], 30, noon), 0);
     }
 
     #[test]

@@ -619,6 +619,12 @@ pub struct Operation {
     /// reconnects.
     #[prost(bool, tag = "16")]
     pub transient: bool,
+    #[prost(message, optional, tag = "17")]
+    pub progress: ::core::option::Option<operation::Progress>,
+    /// The stages that nodes have finished since the previous message, oldest first. Only WatchOperation sets this,
+    /// also in its last message. An entry may be repeated, and the first message has at most 100.
+    #[prost(message, repeated, tag = "18")]
+    pub finished_stages: ::prost::alloc::vec::Vec<operation::FinishedStage>,
 }
 /// Nested message and enum types in `Operation`.
 pub mod operation {
@@ -635,6 +641,36 @@ pub mod operation {
         /// The result, such as "rebooted". Empty while the outcome is Pending.
         #[prost(string, tag = "4")]
         pub message: ::prost::alloc::string::String,
+    }
+    /// How far an operation has come.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Progress {
+        /// The number of completed steps, and of all steps. A step is one node's work in one stage. A rollout
+        /// counts those of its current version, generation or rotation pass.
+        #[prost(uint32, tag = "1")]
+        pub steps_done: u32,
+        #[prost(uint32, tag = "2")]
+        pub steps: u32,
+        /// The estimated time until the operation ends, without pauses and closed windows. 0 if there is no estimate.
+        #[prost(uint32, tag = "3")]
+        pub remaining_seconds: u32,
+        /// Whether that is a guess, because the cluster has never completed one of the remaining steps.
+        #[prost(bool, tag = "4")]
+        pub guess: bool,
+    }
+    /// A stage of a rollout that one node has finished.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct FinishedStage {
+        #[prost(string, tag = "1")]
+        pub node_name: ::prost::alloc::string::String,
+        /// The stage, such as "kubelets".
+        #[prost(string, tag = "2")]
+        pub stage: ::prost::alloc::string::String,
+        #[prost(message, optional, tag = "3")]
+        pub finished: ::core::option::Option<crate::Timestamp>,
+        /// How long the node took.
+        #[prost(uint32, tag = "4")]
+        pub seconds: u32,
     }
     #[derive(
         Clone,
@@ -1990,6 +2026,12 @@ pub struct RolloutPlan {
     /// is running.
     #[prost(bool, tag = "11")]
     pub unchanged: bool,
+    /// Whether the duration of any step is a guess.
+    #[prost(bool, tag = "12")]
+    pub guess: bool,
+    /// The number of maintenance windows that the rollout needs. 0 if none applies to it.
+    #[prost(uint32, tag = "13")]
+    pub maintenance_windows: u32,
 }
 /// Nested message and enum types in `RolloutPlan`.
 pub mod rollout_plan {
@@ -2004,6 +2046,9 @@ pub mod rollout_plan {
         /// The estimated duration.
         #[prost(uint32, tag = "3")]
         pub seconds: u32,
+        /// Whether that is a guess, because the cluster has never completed such a step.
+        #[prost(bool, tag = "4")]
+        pub guess: bool,
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2049,6 +2094,21 @@ pub struct ClusterMaintenance {
     /// The pools in which an automatic patch has failed on nodes that no later patch has updated.
     #[prost(message, repeated, tag = "10")]
     pub failed_patches: ::prost::alloc::vec::Vec<FailedPatch>,
+    /// The cordons that no user has requested, or that other work waits for, up to 100.
+    #[prost(message, repeated, tag = "11")]
+    pub cordons: ::prost::alloc::vec::Vec<Cordon>,
+}
+/// A node that stays cordoned until a user uncordons it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Cordon {
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// The unfinished work that has left it cordoned, such as update. Empty if a user has drained it.
+    #[prost(string, tag = "2")]
+    pub interrupted: ::prost::alloc::string::String,
+    /// Whether other maintenance cannot continue meanwhile.
+    #[prost(bool, tag = "3")]
+    pub blocks_work: bool,
 }
 /// The nodes of one pool on which an automatic patch has failed.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -6239,6 +6239,9 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterMaintenance", len)?;
         if true {
             struct_ser.serialize_field("paused", &self.paused)?;
@@ -6273,6 +6276,9 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             struct_ser.serialize_field("failedPatches", &self.failed_patches)?;
         }
+        if true {
+            struct_ser.serialize_field("cordons", &self.cordons)?;
+        }
         struct_ser.end()
     }
 }
@@ -6299,6 +6305,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             "pendingPowerCuts",
             "failed_patches",
             "failedPatches",
+            "cordons",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -6314,6 +6321,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             HeldPlaces,
             PendingPowerCuts,
             FailedPatches,
+            Cordons,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -6346,6 +6354,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             "heldPlaces" | "held_places" => Ok(GeneratedField::HeldPlaces),
                             "pendingPowerCuts" | "pending_power_cuts" => Ok(GeneratedField::PendingPowerCuts),
                             "failedPatches" | "failed_patches" => Ok(GeneratedField::FailedPatches),
+                            "cordons" => Ok(GeneratedField::Cordons),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -6376,6 +6385,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                 let mut held_places__ = None;
                 let mut pending_power_cuts__ = None;
                 let mut failed_patches__ = None;
+                let mut cordons__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Paused => {
@@ -6446,6 +6456,12 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             }
                             failed_patches__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Cordons => {
+                            if cordons__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cordons"));
+                            }
+                            cordons__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ClusterMaintenance {
@@ -6460,6 +6476,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                     held_places: held_places__.unwrap_or_default(),
                     pending_power_cuts: pending_power_cuts__.unwrap_or_default(),
                     failed_patches: failed_patches__.unwrap_or_default(),
+                    cordons: cordons__.unwrap_or_default(),
                 })
             }
         }
@@ -7356,6 +7373,133 @@ impl<'de> serde::Deserialize<'de> for control_plane_certificates::Renewal {
             }
         }
         deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Cordon {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Cordon", len)?;
+        if true {
+            struct_ser.serialize_field("nodeName", &self.node_name)?;
+        }
+        if true {
+            struct_ser.serialize_field("interrupted", &self.interrupted)?;
+        }
+        if true {
+            struct_ser.serialize_field("blocksWork", &self.blocks_work)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Cordon {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "node_name",
+            "nodeName",
+            "interrupted",
+            "blocks_work",
+            "blocksWork",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            NodeName,
+            Interrupted,
+            BlocksWork,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
+                            "interrupted" => Ok(GeneratedField::Interrupted),
+                            "blocksWork" | "blocks_work" => Ok(GeneratedField::BlocksWork),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Cordon;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Cordon")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Cordon, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut node_name__ = None;
+                let mut interrupted__ = None;
+                let mut blocks_work__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::NodeName => {
+                            if node_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeName"));
+                            }
+                            node_name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Interrupted => {
+                            if interrupted__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("interrupted"));
+                            }
+                            interrupted__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::BlocksWork => {
+                            if blocks_work__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("blocksWork"));
+                            }
+                            blocks_work__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Cordon {
+                    node_name: node_name__.unwrap_or_default(),
+                    interrupted: interrupted__.unwrap_or_default(),
+                    blocks_work: blocks_work__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Cordon", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for CreateClusterRequest {
@@ -19136,6 +19280,12 @@ impl serde::Serialize for Operation {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Operation", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -19184,6 +19334,12 @@ impl serde::Serialize for Operation {
         if true {
             struct_ser.serialize_field("transient", &self.transient)?;
         }
+        if let Some(v) = self.progress.as_ref() {
+            struct_ser.serialize_field("progress", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("finishedStages", &self.finished_stages)?;
+        }
         struct_ser.end()
     }
 }
@@ -19209,6 +19365,9 @@ impl<'de> serde::Deserialize<'de> for Operation {
             "retries",
             "stopped",
             "transient",
+            "progress",
+            "finished_stages",
+            "finishedStages",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -19228,6 +19387,8 @@ impl<'de> serde::Deserialize<'de> for Operation {
             Retries,
             Stopped,
             Transient,
+            Progress,
+            FinishedStages,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -19264,6 +19425,8 @@ impl<'de> serde::Deserialize<'de> for Operation {
                             "retries" => Ok(GeneratedField::Retries),
                             "stopped" => Ok(GeneratedField::Stopped),
                             "transient" => Ok(GeneratedField::Transient),
+                            "progress" => Ok(GeneratedField::Progress),
+                            "finishedStages" | "finished_stages" => Ok(GeneratedField::FinishedStages),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -19298,6 +19461,8 @@ impl<'de> serde::Deserialize<'de> for Operation {
                 let mut retries__ = None;
                 let mut stopped__ = None;
                 let mut transient__ = None;
+                let mut progress__ = None;
+                let mut finished_stages__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -19392,6 +19557,18 @@ impl<'de> serde::Deserialize<'de> for Operation {
                             }
                             transient__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Progress => {
+                            if progress__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("progress"));
+                            }
+                            progress__ = map_.next_value()?;
+                        }
+                        GeneratedField::FinishedStages => {
+                            if finished_stages__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("finishedStages"));
+                            }
+                            finished_stages__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Operation {
@@ -19410,10 +19587,157 @@ impl<'de> serde::Deserialize<'de> for Operation {
                     retries: retries__.unwrap_or_default(),
                     stopped: stopped__,
                     transient: transient__.unwrap_or_default(),
+                    progress: progress__,
+                    finished_stages: finished_stages__.unwrap_or_default(),
                 })
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.Operation", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for operation::FinishedStage {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Operation.FinishedStage", len)?;
+        if true {
+            struct_ser.serialize_field("nodeName", &self.node_name)?;
+        }
+        if true {
+            struct_ser.serialize_field("stage", &self.stage)?;
+        }
+        if let Some(v) = self.finished.as_ref() {
+            struct_ser.serialize_field("finished", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("seconds", &self.seconds)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for operation::FinishedStage {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "node_name",
+            "nodeName",
+            "stage",
+            "finished",
+            "seconds",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            NodeName,
+            Stage,
+            Finished,
+            Seconds,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
+                            "stage" => Ok(GeneratedField::Stage),
+                            "finished" => Ok(GeneratedField::Finished),
+                            "seconds" => Ok(GeneratedField::Seconds),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = operation::FinishedStage;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Operation.FinishedStage")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<operation::FinishedStage, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut node_name__ = None;
+                let mut stage__ = None;
+                let mut finished__ = None;
+                let mut seconds__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::NodeName => {
+                            if node_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeName"));
+                            }
+                            node_name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Stage => {
+                            if stage__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("stage"));
+                            }
+                            stage__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Finished => {
+                            if finished__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("finished"));
+                            }
+                            finished__ = map_.next_value()?;
+                        }
+                        GeneratedField::Seconds => {
+                            if seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("seconds"));
+                            }
+                            seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(operation::FinishedStage {
+                    node_name: node_name__.unwrap_or_default(),
+                    stage: stage__.unwrap_or_default(),
+                    finished: finished__,
+                    seconds: seconds__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Operation.FinishedStage", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for operation::Outcome {
@@ -19494,6 +19818,156 @@ impl<'de> serde::Deserialize<'de> for operation::Outcome {
             }
         }
         deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for operation::Progress {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Operation.Progress", len)?;
+        if true {
+            struct_ser.serialize_field("stepsDone", &self.steps_done)?;
+        }
+        if true {
+            struct_ser.serialize_field("steps", &self.steps)?;
+        }
+        if true {
+            struct_ser.serialize_field("remainingSeconds", &self.remaining_seconds)?;
+        }
+        if true {
+            struct_ser.serialize_field("guess", &self.guess)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for operation::Progress {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "steps_done",
+            "stepsDone",
+            "steps",
+            "remaining_seconds",
+            "remainingSeconds",
+            "guess",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            StepsDone,
+            Steps,
+            RemainingSeconds,
+            Guess,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "stepsDone" | "steps_done" => Ok(GeneratedField::StepsDone),
+                            "steps" => Ok(GeneratedField::Steps),
+                            "remainingSeconds" | "remaining_seconds" => Ok(GeneratedField::RemainingSeconds),
+                            "guess" => Ok(GeneratedField::Guess),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = operation::Progress;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Operation.Progress")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<operation::Progress, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut steps_done__ = None;
+                let mut steps__ = None;
+                let mut remaining_seconds__ = None;
+                let mut guess__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::StepsDone => {
+                            if steps_done__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("stepsDone"));
+                            }
+                            steps_done__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Steps => {
+                            if steps__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("steps"));
+                            }
+                            steps__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::RemainingSeconds => {
+                            if remaining_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("remainingSeconds"));
+                            }
+                            remaining_seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Guess => {
+                            if guess__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("guess"));
+                            }
+                            guess__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(operation::Progress {
+                    steps_done: steps_done__.unwrap_or_default(),
+                    steps: steps__.unwrap_or_default(),
+                    remaining_seconds: remaining_seconds__.unwrap_or_default(),
+                    guess: guess__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Operation.Progress", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for operation::Target {
@@ -25013,6 +25487,12 @@ impl serde::Serialize for RolloutPlan {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutPlan", len)?;
         if true {
             struct_ser.serialize_field("from", &self.from)?;
@@ -25047,6 +25527,12 @@ impl serde::Serialize for RolloutPlan {
         if true {
             struct_ser.serialize_field("unchanged", &self.unchanged)?;
         }
+        if true {
+            struct_ser.serialize_field("guess", &self.guess)?;
+        }
+        if true {
+            struct_ser.serialize_field("maintenanceWindows", &self.maintenance_windows)?;
+        }
         struct_ser.end()
     }
 }
@@ -25069,6 +25555,9 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
             "keep",
             "disruptive",
             "unchanged",
+            "guess",
+            "maintenance_windows",
+            "maintenanceWindows",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -25084,6 +25573,8 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
             Keep,
             Disruptive,
             Unchanged,
+            Guess,
+            MaintenanceWindows,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -25116,6 +25607,8 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
                             "keep" => Ok(GeneratedField::Keep),
                             "disruptive" => Ok(GeneratedField::Disruptive),
                             "unchanged" => Ok(GeneratedField::Unchanged),
+                            "guess" => Ok(GeneratedField::Guess),
+                            "maintenanceWindows" | "maintenance_windows" => Ok(GeneratedField::MaintenanceWindows),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -25146,6 +25639,8 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
                 let mut keep__ = None;
                 let mut disruptive__ = None;
                 let mut unchanged__ = None;
+                let mut guess__ = None;
+                let mut maintenance_windows__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::From => {
@@ -25220,6 +25715,20 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
                             }
                             unchanged__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Guess => {
+                            if guess__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("guess"));
+                            }
+                            guess__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::MaintenanceWindows => {
+                            if maintenance_windows__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maintenanceWindows"));
+                            }
+                            maintenance_windows__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(RolloutPlan {
@@ -25234,6 +25743,8 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
                     keep: keep__.unwrap_or_default(),
                     disruptive: disruptive__.unwrap_or_default(),
                     unchanged: unchanged__.unwrap_or_default(),
+                    guess: guess__.unwrap_or_default(),
+                    maintenance_windows: maintenance_windows__.unwrap_or_default(),
                 })
             }
         }
@@ -25257,6 +25768,9 @@ impl serde::Serialize for rollout_plan::Step {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutPlan.Step", len)?;
         if true {
             struct_ser.serialize_field("version", &self.version)?;
@@ -25266,6 +25780,9 @@ impl serde::Serialize for rollout_plan::Step {
         }
         if true {
             struct_ser.serialize_field("seconds", &self.seconds)?;
+        }
+        if true {
+            struct_ser.serialize_field("guess", &self.guess)?;
         }
         struct_ser.end()
     }
@@ -25280,6 +25797,7 @@ impl<'de> serde::Deserialize<'de> for rollout_plan::Step {
             "version",
             "text",
             "seconds",
+            "guess",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -25287,6 +25805,7 @@ impl<'de> serde::Deserialize<'de> for rollout_plan::Step {
             Version,
             Text,
             Seconds,
+            Guess,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -25311,6 +25830,7 @@ impl<'de> serde::Deserialize<'de> for rollout_plan::Step {
                             "version" => Ok(GeneratedField::Version),
                             "text" => Ok(GeneratedField::Text),
                             "seconds" => Ok(GeneratedField::Seconds),
+                            "guess" => Ok(GeneratedField::Guess),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -25333,6 +25853,7 @@ impl<'de> serde::Deserialize<'de> for rollout_plan::Step {
                 let mut version__ = None;
                 let mut text__ = None;
                 let mut seconds__ = None;
+                let mut guess__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Version => {
@@ -25355,12 +25876,19 @@ impl<'de> serde::Deserialize<'de> for rollout_plan::Step {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::Guess => {
+                            if guess__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("guess"));
+                            }
+                            guess__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(rollout_plan::Step {
                     version: version__.unwrap_or_default(),
                     text: text__.unwrap_or_default(),
                     seconds: seconds__.unwrap_or_default(),
+                    guess: guess__.unwrap_or_default(),
                 })
             }
         }

@@ -347,6 +347,10 @@ pub struct Report {
     /// The result of prepare-patch and patch.
     #[prost(message, optional, tag = "12")]
     pub patch: ::core::option::Option<PatchResult>,
+    /// For SUCCEEDED, whether a job that restarts a control plane's kubelet ran without an interruption, and left
+    /// the process of every static Pod running.
+    #[prost(bool, tag = "13")]
+    pub kept_static_pods: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PatchResult {

@@ -2923,6 +2923,9 @@ impl serde::Serialize for Report {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Report", len)?;
         if true {
             #[allow(clippy::needless_borrow)]
@@ -2963,6 +2966,9 @@ impl serde::Serialize for Report {
         if let Some(v) = self.patch.as_ref() {
             struct_ser.serialize_field("patch", v)?;
         }
+        if true {
+            struct_ser.serialize_field("keptStaticPods", &self.kept_static_pods)?;
+        }
         struct_ser.end()
     }
 }
@@ -2986,6 +2992,8 @@ impl<'de> serde::Deserialize<'de> for Report {
             "node",
             "summary",
             "patch",
+            "kept_static_pods",
+            "keptStaticPods",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -3001,6 +3009,7 @@ impl<'de> serde::Deserialize<'de> for Report {
             Node,
             Summary,
             Patch,
+            KeptStaticPods,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -3033,6 +3042,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                             "node" => Ok(GeneratedField::Node),
                             "summary" => Ok(GeneratedField::Summary),
                             "patch" => Ok(GeneratedField::Patch),
+                            "keptStaticPods" | "kept_static_pods" => Ok(GeneratedField::KeptStaticPods),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -3063,6 +3073,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                 let mut node__ = None;
                 let mut summary__ = None;
                 let mut patch__ = None;
+                let mut kept_static_pods__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Sequence => {
@@ -3137,6 +3148,12 @@ impl<'de> serde::Deserialize<'de> for Report {
                             }
                             patch__ = map_.next_value()?;
                         }
+                        GeneratedField::KeptStaticPods => {
+                            if kept_static_pods__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keptStaticPods"));
+                            }
+                            kept_static_pods__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Report {
@@ -3151,6 +3168,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                     node: node__,
                     summary: summary__.unwrap_or_default(),
                     patch: patch__,
+                    kept_static_pods: kept_static_pods__.unwrap_or_default(),
                 })
             }
         }

@@ -48,7 +48,7 @@ pub struct Globals {
     /// Print only data and errors, without progress or "Next:" hints
     #[arg(short, long, global = true, help_heading = "Global options")]
     pub quiet: bool,
-    /// Print the address of the server being called
+    /// Print the server being called, and every activity of an operation
     #[arg(short, long, global = true, conflicts_with = "quiet", help_heading = "Global options")]
     pub verbose: bool,
     /// Timeout for the whole command, e.g. 30s [default: none, but 30s per response, 2m for a

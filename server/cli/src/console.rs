@@ -44,7 +44,8 @@ pub struct Console {
     pub(super) format: Format,
     colour: bool,
     quiet: bool,
-    verbose: bool,
+    /// Whether `--verbose` is set.
+    pub(super) verbose: bool,
     clock: fn() -> Timestamp,
 }
 

@@ -1,6 +1,7 @@
 //! `muster operation`: lists, describes, waits for, cancels and retries operations of any kind.
 
 mod output;
+mod progress;
 mod wait;
 
 use clap::Subcommand;
@@ -10,7 +11,7 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::Failure;
 use crate::show::listing::{Item as _, show};
-pub use output::{node_progress, requester, state};
+pub use output::{node_progress, progress_summary, requester, state};
 pub(crate) use wait::{finish, follow, require_success, watch};
 
 /// Subcommands of `muster operation`.

@@ -4,7 +4,7 @@
 use muster_model::enums::OsUpdates;
 use muster_model::release::VersionNumbers;
 use muster_proto::admin::v1::{
-    Cluster, FailedPatch, HeldPlace, Node, PendingPowerCut, SafetyPause, node_maintenance::Step,
+    Cluster, Cordon, FailedPatch, HeldPlace, Node, PendingPowerCut, SafetyPause, node_maintenance::Step,
 };
 use muster_proto::fix;
 
@@ -52,6 +52,27 @@ pub(crate) fn held_places(known: &FleetView<'_>, cluster: &Cluster) -> Vec<Probl
         Problem { severity: severity.into(), ..Problem::new(Kind::MaintenanceWaiting, &name, &what, message, fix) }
     };
     cluster.maintenance.iter().flat_map(|maintenance| &maintenance.held_places).map(describe).collect()
+}
+
+/// Returns a problem for each drained node that work waits for, and a notice for each that no user has drained.
+pub(crate) fn cordons(cluster: &Cluster) -> Vec<Problem> {
+    let Some(maintenance) = &cluster.maintenance else { return Vec::new() };
+    let name = cluster_name(cluster);
+    let describe = |Cordon { node_name, interrupted, blocks_work }: &Cordon| {
+        // Work that has stopped is a problem of its own.
+        let (what, severity) = if *blocks_work && maintenance.stopped.is_none() {
+            (format!("the {} of {name} waits for {node_name}, which is drained", work(cluster)), Severity::Broken)
+        } else {
+            (format!("{node_name} stays cordoned in {name}"), Severity::Notice)
+        };
+        let reason = match interrupted.as_str() {
+            "" => "a drained node counts against its pool's maxUnavailable".to_owned(),
+            work => format!("its {work} did not finish, so it may be partly changed"),
+        };
+        let fix = fix!["once it can run Pods" => "muster node uncordon {node_name} --cluster {name}"];
+        Problem { severity: severity.into(), ..Problem::new(Kind::MaintenanceWaiting, &name, &what, &reason, fix) }
+    };
+    maintenance.cordons.iter().map(describe).collect()
 }
 
 /// Returns a notice for each operation that will cut the power of machines once the policy allows it.

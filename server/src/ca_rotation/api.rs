@@ -43,6 +43,8 @@ pub struct Intent {
     pub until: RotationPass,
     /// Whether the rotation restarts the Pods that predate the new CA.
     restarts_pods: bool,
+    /// Whether the passes also run outside the maintenance windows.
+    ignores_window: bool,
 }
 
 impl Intent {
@@ -97,7 +99,7 @@ impl Intent {
             word => word.parse().map_err(|error| OperationError::invalid("key_algorithm", error))?,
         };
         let keys = if named.is_empty() { default } else { named };
-        Ok(Self { action, keys, algorithm, from, until, restarts_pods: body.restart_pods })
+        Ok(Self { action, keys, algorithm, from, until, restarts_pods: body.restart_pods, ignores_window: body.now })
     }
 
     /// Returns the keys if a new rotation begins.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use muster_model::release::Release;
 use muster_proto::admin::v1::{
     Cluster, MaintainNodesRequest, MaintenanceRequest, OperationList, RolloutOptions as WireOptions, RolloutPlan,
-    UpgradeAgentsRequest, UpgradeClusterRequest, UpgradeRelease, problem::Severity, rollout_plan::Step,
+    UpgradeAgentsRequest, UpgradeClusterRequest, UpgradeRelease, problem::Severity,
 };
 use muster_state::{
     ClusterId, NodeId, State,
@@ -139,8 +139,10 @@ pub(crate) fn render(plan: rollout_plan::RolloutPlan, upgrade_command: &StartRol
         from: plan.from,
         control_planes: plan.machines.0,
         workers: plan.machines.1,
-        seconds: plan.steps.iter().map(|step| step.2).sum(),
-        steps: plan.steps.into_iter().map(|(version, text, seconds)| Step { version, text, seconds }).collect(),
+        seconds: rollout_plan::seconds(&plan.steps),
+        guess: plan.steps.iter().any(|step| step.guess),
+        steps: plan.steps,
+        maintenance_windows: plan.maintenance_windows,
         warnings: muster_health::of_plan(&plan.cluster, Severity::Notice, plan.warnings),
         blockers: muster_health::of_plan(&plan.cluster, Severity::Broken, plan.blockers),
         keep: plan.keep,

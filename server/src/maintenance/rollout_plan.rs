@@ -12,11 +12,13 @@ use muster_model::{
     maintenance::upgrade::Inspection,
     release::{EtcdStep, EtcdVerdict, Release, VersionNumbers},
 };
-use muster_proto::admin::v1::{Problem, problem::Kind};
+use muster_planner::estimate::{Estimate, Estimator};
+use muster_proto::admin::v1::{Problem, problem::Kind, rollout_plan::Step};
 use muster_state::{
     State,
     command::StartRollout,
     configuration::{Expected, Parts},
+    maintenance::{history::TimedStep, record::Stage},
     record::{Cluster, Node, Pool, Role},
 };
 
@@ -27,15 +29,8 @@ use super::cluster_version::version_of;
 const INSPECTION_MAX_AGE_MS: u64 = 15 * 60_000;
 /// Maximum number of names listed in one message. The rest are only counted.
 const NAMES_SHOWN: usize = 5;
-
-// Time estimates in seconds. They are a few times the durations measured on test clusters without
-// real workloads.
-const FETCH_S: u32 = 120;
-const SNAPSHOT_S: u32 = 20;
-const ETCD_S: u32 = 40;
-const CONTROL_PLANE_S: u32 = 60;
-const KUBELET_S: u32 = 60;
-const REBOOT_S: u32 = 300;
+/// What a step that changes the configuration has in place of a version.
+const CONFIGURATION: &str = "config";
 
 /// The plan of a rollout.
 #[derive(Debug, Default)]
@@ -46,8 +41,10 @@ pub struct RolloutPlan {
     pub cluster: String,
     /// The numbers of joined control planes and workers.
     pub machines: (u32, u32),
-    /// The steps, each with its target version, description and estimated duration in seconds.
-    pub steps: Vec<(String, String, u32)>,
+    /// The steps, in order.
+    pub steps: Vec<Step>,
+    /// The number of maintenance windows that the steps need. 0 if none applies to them.
+    pub maintenance_windows: u32,
     /// Warnings to read before starting the rollout.
     pub warnings: Vec<Problem>,
     /// Blockers that prevent the rollout from starting.
@@ -121,8 +118,8 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
     }
     let repaired = format_names(inputs.control_planes().filter(|node| inputs.repairs(node)).map(Node::label));
     let repair = |names| format!("return the components that are down to the files that Muster last applied: {names}");
-    let mut steps =
-        Vec::from_iter(repaired.as_ref().map(|names| ("config".to_owned(), repair(names), CONTROL_PLANE_S)));
+    let restart = inputs.estimator().batch(TimedStep::Configuration(Stage::ControlPlanes));
+    let mut steps = Vec::from_iter(repaired.as_ref().map(|names| step(CONFIGURATION, repair(names), restart)));
     steps.extend(configuration::steps(&inputs));
     steps.extend(request.releases.iter().flat_map(|release| inputs.steps(release)));
     let mut plan = RolloutPlan { from, cluster: cluster.spec.name.clone(), machines, steps, ..RolloutPlan::default() };
@@ -133,6 +130,9 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
         || inputs.nodes.iter().any(|node| inputs.updates(node).any());
     plan.blockers
         .extend(request.check(state, cluster).err().map(|refusal| Problem::of(Kind::Conflict, refusal.to_string())));
+    if plan.disruptive && !request.options.ignores_window {
+        plan.maintenance_windows = cluster.spec.maintenance_windows_for(seconds(&plan.steps), state.wall_ms(now_ms));
+    }
     if plan.disruptive {
         plan.warnings = warnings::all(&inputs);
         plan.blockers.extend(blockers::all(&inputs, &plan.from));
@@ -145,6 +145,16 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
         configuration::check_nodes_ahead(&inputs, &mut plan);
     }
     plan
+}
+
+/// Creates a step of a plan that leads to `version`.
+pub(crate) fn step(version: &str, text: String, estimate: Estimate) -> Step {
+    Step { version: version.to_owned(), text, seconds: estimate.seconds(), guess: estimate.is_guess }
+}
+
+/// Returns the estimated duration of all `steps`, in seconds.
+pub(crate) fn seconds(steps: &[Step]) -> u32 {
+    steps.iter().fold(0, |sum, step| sum.saturating_add(step.seconds))
 }
 
 fn count(len: usize) -> u32 {
@@ -259,13 +269,18 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    fn steps(&self, release: &Release) -> Vec<(String, String, u32)> {
+    fn estimator(&self) -> Estimator<'a> {
+        Estimator::new(self.state, self.cluster)
+    }
+
+    fn steps(&self, release: &Release) -> Vec<Step> {
         let lacks = |node: &&Node| self.lacks(node, release);
-        let planes = count(self.control_planes().filter(lacks).count());
-        let source = self.source(release);
-        let mut steps = vec![(format!("download binaries and images from {source}; no downtime"), FETCH_S)];
+        let estimate = |stage| self.estimator().step(TimedStep::Upgrade(stage), |node| lacks(&node));
+        let download = format!("download binaries and images from {}; no downtime", self.source(release));
+        let mut steps = vec![(download, estimate(Stage::Check) + estimate(Stage::Prepare))];
         if !self.request.options.no_snapshot && !self.cluster.spec.has_external_etcd() {
-            steps.push(("take an etcd snapshot: it is the only way to roll back".to_owned(), SNAPSHOT_S));
+            steps
+                .push(("take an etcd snapshot: it is the only way to roll back".to_owned(), estimate(Stage::Snapshot)));
         }
         let old = |release: &Release| match self.etcd_verdict(&release.version) {
             Some(EtcdVerdict::Old(members)) => Some((release.version.clone(), members)),
@@ -276,25 +291,25 @@ impl<'a> Inputs<'a> {
         {
             let names = members.join(", ");
             let text = format!("upgrade etcd to {minimum} on {names}, one at a time: etcd {installs} requires it");
-            steps.push((text, ETCD_S * count(members.len())));
+            let is_old = |node: &Node| members.contains(&node.label());
+            steps.push((text, self.estimator().step(TimedStep::Upgrade(Stage::Etcd), is_old)));
         }
-        if let Some(names) = format_names(self.control_planes().filter(lacks).map(Node::label)) {
-            steps.push((format!("upgrade the control planes, one at a time: {names}"), CONTROL_PLANE_S * planes));
+        let planes = format_names(self.control_planes().filter(lacks).map(Node::label));
+        if let Some(names) = &planes {
+            let text = format!("upgrade the control planes, one at a time: {names}");
+            steps.push((text, estimate(Stage::ControlPlanes) + estimate(Stage::Settings)));
         }
-        let mut kubelets = Vec::from_iter((planes > 0).then(|| "control planes one at a time".to_owned()));
-        let mut seconds = KUBELET_S * planes;
+        let mut kubelets = Vec::from_iter(planes.map(|_| "control planes one at a time".to_owned()));
         for pool in self.worker_pools() {
             let Some(others) = count(self.of_pool(pool).filter(lacks).count()).checked_sub(1) else { continue };
             let budget = pool.budget(count(self.of_pool(pool).count()));
             let then = if others == 0 { String::new() } else { format!(", then {others} more, {budget} at a time") };
             kubelets.push(format!("pool {} (1 machine{then})", pool.name));
-            let reboots = self.of_pool(pool).filter(lacks).any(|node| node.facts.ephemeral_state);
-            seconds = seconds.max(if reboots { REBOOT_S } else { KUBELET_S } * (1 + others.div_ceil(budget)));
         }
         steps.push((
             format!("drain nodes and upgrade kubelets{}, in parallel: {}", self.domain_limit(), kubelets.join("; ")),
-            seconds,
+            estimate(Stage::Kubelets),
         ));
-        steps.into_iter().map(|(text, seconds)| (release.version.clone(), text, seconds)).collect()
+        steps.into_iter().map(|(text, estimate)| step(&release.version, text, estimate)).collect()
     }
 }

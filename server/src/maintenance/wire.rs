@@ -7,10 +7,10 @@ use muster_model::configuration::difference::{Difference, keep_lines};
 use muster_model::enums::OsUpdates;
 use muster_model::maintenance::{drain::DrainOptions, label_selector::LabelSelector, seconds::Seconds};
 use muster_model::release::{EtcdStep, EtcdVerdict, VersionNumbers};
-use muster_planner::maintenance::{MaintenancePlan, NodeView, RolloutView, UpdateResult, Wait, Work};
+use muster_planner::maintenance::{MaintenancePlan, NodeView, RolloutView, UpdateResult, Wait, Work, holders::Holders};
 use muster_proto::admin::v1::{
-    ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, FailedPatch, NodeMaintenance, Problem,
-    Rollout as WireUpgrade, SafetyPause, node_maintenance::Step as WireStep, problem::Kind as ProblemKind,
+    ClusterConfiguration, ClusterMaintenance, Cordon, DrainOptions as WireDrainOptions, FailedPatch, NodeMaintenance,
+    Problem, Rollout as WireUpgrade, SafetyPause, node_maintenance::Step as WireStep, problem::Kind as ProblemKind,
     rollout::Stage as WireStage,
 };
 use muster_proto::{Fix, fix};
@@ -33,6 +33,7 @@ const LISTED_WAITS_MAX: usize = 8;
 const LISTED_NAMES_MAX: usize = 3;
 /// The maximum number of manual configuration changes (drift) shown for a cluster.
 const LISTED_DRIFT_MAX: usize = 50;
+const LISTED_CORDONS_MAX: usize = 100;
 
 /// Converts the drain options of a request.
 ///
@@ -79,6 +80,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
             waits.iter().filter(is_relevant).take(LISTED_WAITS_MAX).map(|wait| formatter.describe(*wait));
         rendered.waits = problem.into_iter().chain(descriptions).collect();
         rendered.moved = maintenance_plan.expects_progress().then_some(record.moved_ms).and_then(timestamp);
+        rendered.cordons = cordons(maintenance_plan, &Holders::new(state, cluster, maintenance_plan, now_ms));
         if let Some(wait) = maintenance_plan.blocking_wait(cluster) {
             rendered.stopped = Some(stopped(formatter.describe(wait), formatter.suggested_fix(wait)));
         }
@@ -89,6 +91,22 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
 /// Creates the problem of work that continues only after a user's command.
 pub(crate) fn stopped(reason: String, fix: Fix) -> Problem {
     Problem::of(ProblemKind::MaintenanceStopped, "").because(reason).with_fix(fix)
+}
+
+fn cordons(planned: &MaintenancePlan<'_>, holders: &Holders<'_>) -> Vec<Cordon> {
+    let blocking = holders.blocking_cordons();
+    let render = |(at, node): (usize, &&Node)| {
+        let own = &node.maintenance;
+        let cycle =
+            own.cycle.as_ref().filter(|it| !it.is_active() && own.request.is_none() && own.removal.is_none())?;
+        let (interrupted, blocks_work) = (cycle.hold.as_ref().and_then(|it| it.interrupted), blocking.contains(&at));
+        (interrupted.is_some() || blocks_work).then(|| Cordon {
+            node_name: node.label(),
+            interrupted: interrupted.map(|purpose| purpose.to_string()).unwrap_or_default(),
+            blocks_work,
+        })
+    };
+    planned.nodes.iter().enumerate().filter_map(render).take(LISTED_CORDONS_MAX).collect()
 }
 
 fn failed_patches(state: &State, cluster: &Cluster) -> Vec<FailedPatch> {

@@ -11,7 +11,7 @@ use muster_state::{
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Request, Response, Status};
 
-use super::wire::Renderer;
+use super::{progress, wire::Renderer};
 use crate::{
     api::{
         admin::{
@@ -33,6 +33,8 @@ const HEARTBEAT: Duration = Duration::from_secs(2);
 const RENDER_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// A watch pauses this many times as long as its last rendering took, which blocks the state machine.
 const RENDER_PAUSE_FACTOR: u32 = 20;
+/// The maximum number of stages that a watch lists from before it began.
+const EARLIER_STAGES_MAX: usize = 100;
 
 pub(crate) fn list(server: &Server, request: Request<ListOperationsRequest>) -> RpcResult<OperationList> {
     let (scope, body, now_ms) = (scope(server, &request)?, read_request(request)?, server.store.now_ms());
@@ -62,9 +64,10 @@ pub(crate) async fn watch(
         let mut sent = (Operation::default(), Instant::now());
         let cluster = own.store.read(|state| state.operation(number).map(|operation| operation.cluster.clone()));
         let mut changes = own.store.watch_cluster(&cluster.ok_or_else(|| not_found(&format!("op-{number}")))?);
+        let mut since_ms = 0;
         loop {
             let started = Instant::now();
-            let now = view(&own, number)?;
+            let now = view_with_stages(&own, number, &mut since_ms)?;
             let pause = (started.elapsed() * RENDER_PAUSE_FACTOR).max(RENDER_INTERVAL_MIN);
             if now != sent.0 || sent.1.elapsed() >= HEARTBEAT {
                 reader.send_or_cut_off(now.clone()).await?;
@@ -120,6 +123,20 @@ async fn find(server: &Server, scope: UserScope, id: &str) -> Result<u64, Status
 fn view(server: &Server, number: u64) -> Result<Operation, Status> {
     let now_ms = server.store.now_ms();
     let found = server.store.read(|state| Renderer::new(state, now_ms).render(state.operation(number)?));
+    found.ok_or_else(|| not_found(&format!("op-{number}")))
+}
+
+/// Renders an operation with the stages that its nodes have finished since `since_ms`, and advances that time.
+fn view_with_stages(server: &Server, number: u64, since_ms: &mut u64) -> Result<Operation, Status> {
+    let now_ms = server.store.now_ms();
+    let found = server.store.read(|state| {
+        let operation = state.operation(number)?;
+        let mut finished_stages = progress::finished_stages(state, operation, *since_ms);
+        if std::mem::replace(since_ms, state.now_ms) == 0 {
+            finished_stages.drain(..finished_stages.len().saturating_sub(EARLIER_STAGES_MAX));
+        }
+        Some(Operation { finished_stages, ..Renderer::new(state, now_ms).render(operation)? })
+    });
     found.ok_or_else(|| not_found(&format!("op-{number}")))
 }
 

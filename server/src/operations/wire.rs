@@ -101,6 +101,7 @@ impl<'a> Renderer<'a> {
             _ if operation.machines().next().is_some() => self.machines(wire, cluster, operation),
             _ => self.statuses(wire, cluster, operation),
         }
+        wire.progress = super::progress::of(self.state, cluster, operation, self.now_ms);
         wire.retries = self.state.operation_retries(operation);
         if let Some(problem) = wire.stopped.take() {
             let done = wire.targets.iter().filter(|target| target.outcome() == WireOutcome::Succeeded).count();
@@ -123,12 +124,7 @@ impl<'a> Renderer<'a> {
         let Some(stage) = rollout.stages.last() else { return };
         let pass =
             if stage.generation == 0 { stage.version.clone() } else { format!("generation {}", stage.generation) };
-        let count = format!(", {} of {} machines", rollout.machines_done, rollout.machines);
-        wire.stage = format!(
-            "{pass}: {}{}",
-            stage.name,
-            if stage.name == "kubelets" && !rollout.rotates_ca { &count } else { "" }
-        );
+        wire.stage = format!("{pass}: {}", stage.name);
     }
 
     fn cycles(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {

@@ -11,6 +11,7 @@
 
 pub(crate) mod commands;
 mod gates;
+pub mod history;
 pub(crate) mod messages;
 mod needs;
 pub(crate) mod patch;

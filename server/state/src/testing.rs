@@ -183,7 +183,7 @@ pub fn mk_hello(node: &NodeId, facts: Facts, stream: Option<Attachment>) -> Reco
 
 /// Builds a successful job outcome.
 pub fn done(members: Option<Vec<EtcdMember>>) -> JobOutcome {
-    JobOutcome::Succeeded { members, observation: None, summary: String::new(), patch: None }
+    JobOutcome::Succeeded { members, observation: None, summary: String::new(), patch: None, kept_static_pods: false }
 }
 
 /// Builds a failed job outcome that left the machine unchanged.

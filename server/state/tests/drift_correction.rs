@@ -59,7 +59,13 @@ fn formed() -> World {
 }
 
 fn end(world: &mut World, number: u64, summary: &str) {
-    let outcome = JobOutcome::Succeeded { members: None, observation: None, summary: summary.into(), patch: None };
+    let outcome = JobOutcome::Succeeded {
+        members: None,
+        observation: None,
+        summary: summary.into(),
+        patch: None,
+        kept_static_pods: false,
+    };
     world.done(Report::new(world.job(number).node.clone(), JobId::numbered(number), outcome));
 }
 

@@ -4,6 +4,7 @@
 mod agent_upgrades;
 mod configuration;
 mod endpoint;
+mod estimates;
 mod gates;
 mod health;
 mod histories;

@@ -5,7 +5,9 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::disk::copy_tree;
-use muster_tests::{ClusterFile, LONG_TIMEOUT, Machine, Server, Terminal, eventually};
+use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, Machine, Server, Terminal, eventually};
+
+use crate::maintenance::form_cluster;
 
 const RESTORE: [&str; 4] = ["cluster", "restore", "prod", "--yes"];
 
@@ -167,5 +169,29 @@ fn worker_that_claims_later_keys_is_named_but_cannot_block_a_restore() -> Result
     server.done(&["node", "lock", lock.context("the plan offers no lock")?])?;
     let withdrawn = plan()?;
     ensure!(!withdrawn.contains("stale") && !withdrawn.contains("all are replaced"), "{withdrawn}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn status_names_a_worker_that_a_restore_leaves_cordoned_and_the_work_that_waits_for_it() -> Result<()> {
+    let fleet = Fleet::of(1)?;
+    let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1", "w2"], 0)?;
+    machines[1].report_fault(&fleet.servers[0], "Fails=update-kubelet")?;
+    let stopped = fleet.muster(&["cluster", "upgrade", "prod", "--to", "v1.36.9", "--yes", "--timeout", "2m"])?;
+    ensure!(stopped.stderr.contains("w1: update-kubelet failed"), "{stopped:?}");
+    let taken = fleet.json(&["cluster", "snapshot", "take", "prod"])?;
+    let snapshot = taken.pointer("/items/0/number").or(taken.get("number")).context("no number")?.to_string();
+    fleet.run_ok(&[&RESTORE[..], &["--snapshot", snapshot.trim_matches('"'), "--timeout", "3m"]].concat())?;
+
+    let uncordon = "muster node uncordon w1 --cluster prod";
+    fleet.wait_for_output(&["status"], &["w1 stays cordoned", "its update did not finish", uncordon])?;
+    let reboot = fleet.json(&["node", "reboot", "w2", "--yes", "--no-wait"])?;
+    fleet.wait_for_output(&["status"], &["the maintenance of prod waits for w1, which is drained", uncordon])?;
+    assert_eq!(fleet.muster(&["status"])?.code, 9);
+
+    fleet.run_ok(&uncordon.split(' ').skip(1).collect::<Vec<_>>())?;
+    fleet.run_ok(&["operation", "wait", reboot["id"].as_str().context("no ID")?, "--timeout", "2m"])?;
+    ensure!(!fleet.muster(&["status"])?.stdout.contains("w1"));
     Ok(())
 }

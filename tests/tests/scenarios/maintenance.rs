@@ -155,3 +155,22 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
     ensure!(after["preflight"]["kubeletVersion"] == TO && after["maintenance"]["ended"].is_string(), "{after}");
     Ok(())
 }
+
+#[test]
+#[ignore = "e2e: slow"]
+fn upgrade_logs_a_line_for_each_node_and_stage_and_the_next_plan_uses_its_durations() -> Result<()> {
+    let fleet = Fleet::of(1)?;
+    let _machines = form_cluster(&fleet, &["cp1", "cp2", "cp3"], &["w1", "w2"], 0)?;
+    let upgraded = fleet.muster(&["cluster", "upgrade", "--to", "v1.36.8", "--yes", "--timeout", "3m"])?;
+    let count = |text: &str| upgraded.stderr.lines().filter(|line| line.contains(text)).count();
+    let finished = ["prepare", "control-planes", "kubelets"].map(|stage| count(&format!(": finished {stage} in ")));
+    ensure!(upgraded.code == 0 && finished == [5, 3, 5] && count("") <= 40, "{upgraded:?}");
+    ensure!(count("(a guess); control planes: 3") == 1, "{upgraded:?}");
+
+    let plan = fleet.json(&["cluster", "upgrade", "--to", "v1.36.9", "--dry-run"])?;
+    ensure!(plan["guess"] != true && plan["seconds"].as_u64().is_some_and(|seconds| seconds < 180), "{plan}");
+    let verbose = fleet.muster(&["cluster", "upgrade", "--to", "v1.36.9", "--yes", "--timeout", "3m", "--verbose"])?;
+    ensure!(verbose.code == 0 && verbose.stderr.contains("from this cluster's history"), "{verbose:?}");
+    ensure!(verbose.stderr.contains("waiting for the cluster's health gate"), "{verbose:?}");
+    Ok(())
+}

@@ -61,6 +61,7 @@ async fn run_with(line: &str, world: World, answer: Option<&str>) -> CommandResu
         Some(answer) => mk_terminal(answer),
         None => mk_console(cli.globals.output),
     };
+    console.verbose = cli.globals.verbose;
     let outcome = match validate_args(&cli.command) {
         Ok(()) => Box::pin(call(cli.command, &session, &cli.globals, &mut console)).await,
         Err(failure) => Err(failure),

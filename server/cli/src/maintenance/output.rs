@@ -13,9 +13,29 @@ use crate::show::{Fields, is_upgrade, running_rollout};
 /// Minimum number of control plane nodes that keep the API available while one of them is down.
 const HIGHLY_AVAILABLE_MIN: u32 = 3;
 
-/// Formats an estimated duration, rounded up to whole minutes if it is longer than one.
+/// Formats an estimated duration. The longer it is, the more it is rounded up.
 pub fn about(seconds: u32) -> String {
-    span(u64::from(if seconds > 60 { seconds.next_multiple_of(60) } else { seconds }))
+    let unit = match seconds {
+        0..=60 => 1,
+        61..=300 => 10,
+        _ => 60,
+    };
+    span(u64::from(seconds).next_multiple_of(unit))
+}
+
+/// Describes what a plan's duration rests on, and the maintenance windows that it needs.
+pub fn estimate_notes(plan: &RolloutPlan) -> Vec<String> {
+    let basis = match (plan.guess, plan.steps.iter().all(|step| step.guess)) {
+        (false, _) => "from this cluster's history",
+        (true, true) => "a guess",
+        (true, false) => "partly a guess",
+    };
+    let windows = match plan.maintenance_windows {
+        0 => None,
+        1 => Some("needs 1 maintenance window".to_owned()),
+        count => Some(format!("needs {count} maintenance windows")),
+    };
+    [basis.to_owned()].into_iter().chain(windows).collect()
 }
 
 /// Formats a rollout plan for display before the confirmation prompt. Blockers are not included.
@@ -30,7 +50,8 @@ pub(crate) fn plan_with_goal(name: &str, goal: &str, plan: &RolloutPlan) -> Stri
     let head = if plan.unchanged {
         format!("{name}: no new rollout is needed")
     } else {
-        format!("{name}: {goal} in about {}; control planes: {control_planes}, workers: {workers}", about(plan.seconds))
+        let (time, notes) = (about(plan.seconds), estimate_notes(plan).join("; "));
+        format!("{name}: {goal} in about {time} ({notes}); control planes: {control_planes}, workers: {workers}")
     };
     let steps =
         plan.steps.iter().map(|step| format!("  {:<9} {:>6}  {}", step.version, about(step.seconds), step.text));

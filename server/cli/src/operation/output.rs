@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Operation, operation::Outcome};
 
 use crate::console::{CellColour, Table, age, format_timestamp};
+use crate::maintenance::output::about;
 use crate::show::listing::Item;
 use crate::show::{Columns, Fields};
 
@@ -36,6 +37,19 @@ pub fn node_progress(it: &Operation) -> String {
         [only] => only.node_name.clone(),
         all => format!("{done}/{}", all.len()),
     }
+}
+
+/// Formats the time that an operation still needs, such as `about 45s left`, if there is an estimate.
+pub(super) fn remaining_time(operation: &Operation) -> Option<String> {
+    let progress = operation.progress.filter(|progress| progress.remaining_seconds > 0)?;
+    Some(format!("about {} left{}", about(progress.remaining_seconds), if progress.guess { " (a guess)" } else { "" }))
+}
+
+/// Formats how far an operation has come, such as `8 of 13 steps; about 45s left`. Empty if that is unknown.
+pub fn progress_summary(operation: &Operation) -> String {
+    let progress = operation.progress.filter(|progress| progress.steps > 1);
+    let steps = progress.map(|progress| format!("{} of {} steps", progress.steps_done, progress.steps));
+    steps.into_iter().chain(remaining_time(operation)).collect::<Vec<_>>().join("; ")
 }
 
 impl Item for Operation {
@@ -76,7 +90,8 @@ pub(super) fn fields(operation: &Operation) -> Fields {
     if operation.done {
         fields.add("Ended", format_timestamp(operation.ended.as_ref())).add("Outcome", &operation.message);
     } else {
-        fields.add("Stage", &operation.stage).add("Retries", operation.retries.to_string());
+        fields.add("Stage", &operation.stage).add("Progress", progress_summary(operation));
+        fields.add("Retries", operation.retries.to_string());
         fields.add("Stopped", why_stopped(operation));
     }
     operation.waits.iter().for_each(|wait| _ = fields.add("Now", wait));

@@ -1,12 +1,12 @@
 //! Waits for operations. The servers describe the progress and the outcome, so no code here depends
 //! on an operation's kind. An operation continues if the waiting command is interrupted.
 
-use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use muster_proto::admin::v1::{GetOperationRequest, Operation, operation::Outcome};
 
+use super::progress::ProgressDisplay;
 use crate::client::Session;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
@@ -66,12 +66,13 @@ pub(crate) async fn watch(
     let request = GetOperationRequest { operation: operation.id.clone() };
     let open = async || session.call(async |client| client.operations().watch_operation(request.clone()).await).await;
     let (mut last, mut stopped_since) = (Operation::default(), None::<Instant>);
+    let mut display = ProgressDisplay::new(console);
     let each = |now: Operation, console: &mut Console| {
         // Servers that have returned to an older state give the same IDs out again.
         if now.created != operation.created {
             return Err(lost(operation));
         }
-        print_changes(&last, &now, console)?;
+        display.update(&now, Instant::now(), console)?;
         stopped_since = now.stopped.is_some().then(|| stopped_since.unwrap_or_else(Instant::now));
         let ends =
             now.done || stopped_since.is_some_and(|since| !now.transient || since.elapsed() >= TRANSIENT_TIMEOUT);
@@ -101,21 +102,4 @@ pub(crate) fn require_success(last: Operation) -> Result<Operation, Failure> {
         (false, _) => last.stopped.map(|it| (it.summary(), muster_proto::fix_sentence(&it.fix))).unwrap_or_default(),
     };
     Err(Failure::new(Exit::Failed, plain(&message)).with_next(plain(&next)))
-}
-
-fn print_changes(before: &Operation, now: &Operation, console: &mut Console) -> Result<(), Failure> {
-    if now.stage != before.stage && !now.stage.is_empty() {
-        console.info(&plain(&format!("{} ({}): {}", now.id, now.r#type, now.stage)));
-    }
-    now.waits.iter().filter(|line| !before.waits.contains(line)).for_each(|line| console.info(&plain(line)));
-    let known: BTreeSet<_> = before.targets.iter().map(|target| (&target.node, target.outcome)).collect();
-    for target in now.targets.iter().filter(|target| !known.contains(&(&target.node, target.outcome))) {
-        let (name, message) = (plain(&target.node_name), plain(&target.message));
-        match target.outcome() {
-            Outcome::Pending => {}
-            Outcome::Succeeded if console.is_human_readable() => console.data(&format!("node/{name} {message}"))?,
-            _ => console.info(&format!("{name}: {message}")),
-        }
-    }
-    Ok(())
 }

@@ -206,6 +206,8 @@ fn stages(it: &Operation, rollout: Option<&Rollout>) -> Markup {
     if all.is_empty() {
         all.push((&it.r#type, &it.stage, began));
     }
+    let progress = muster_cli::operation::progress_summary(it);
+    let activities: Vec<&String> = [&progress].into_iter().chain(&it.waits).filter(|text| !text.is_empty()).collect();
     let x = |time: u64| (time - began) * TRACK / (end - began).max(1);
     html! {
         ol.stages {
@@ -219,7 +221,7 @@ fn stages(it: &Operation, rollout: Option<&Rollout>) -> Markup {
                         rect x=(x(*from).min(TRACK - 5)) width=((x(to) - x(*from)).max(5)) height="1" {}
                     }
                     span.quiet { (format_duration_ms(to - from)) }
-                    @if next.is_none() && !it.waits.is_empty() { ul.waits { @for wait in &it.waits { li { (parts::prose(wait)) } } } }
+                    @if next.is_none() && !activities.is_empty() { ul.waits { @for wait in &activities { li { (parts::prose(wait)) } } } }
                 }
             }
         }

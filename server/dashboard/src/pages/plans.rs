@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use muster_cli::client::{Session, request_id};
 use muster_cli::console::{plain, plain_lines};
 use muster_cli::exit::{Exit, Failure};
-use muster_cli::maintenance::output::{about, api_outage};
+use muster_cli::maintenance::output::{about, api_outage, estimate_notes};
 use muster_cli::maintenance::{node, rollout};
 use muster_cli::show;
 use muster_proto::admin::v1::{
@@ -171,7 +171,7 @@ fn upgrade_plan(view: &View<'_>, plan: &RolloutPlan, digest: &str) -> Markup {
                 (parts::stat("Kubernetes", &plan.to, &html! { "from " (plain(&plan.from)) }))
                 (parts::stat("Control planes", &plan.control_planes.to_string(), &html! { "one at a time" }))
                 (parts::stat("Workers", &plan.workers.to_string(), &html! { "as their pools allow" }))
-                (parts::stat("Estimated time", &about(plan.seconds), &html! { "without waits" }))
+                (parts::stat("Estimated time", &about(plan.seconds), &html! { (estimate_notes(plan).join("; ")) }))
             }
             (parts::table("Steps", &["Step", "Version", "Estimate"], &steps))
             @if plan.blockers.is_empty() { (start_button(view, &format!("Start upgrade to {}", plain(&plan.to)), digest)) }

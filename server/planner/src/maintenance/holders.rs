@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_state::{
     Blocker, Phase, State,
     disruption::Rule,
+    maintenance::record::Step,
     record::{Cluster, Node},
 };
 
@@ -17,6 +18,8 @@ pub enum Holder {
     Work(Work),
     /// A user's command.
     User,
+    /// The machine at this index, which stays cordoned until a user uncordons it.
+    Cordon(usize),
     /// The time, an agent, a machine or the cluster itself.
     Environment,
 }
@@ -61,6 +64,23 @@ impl<'a> Holders<'a> {
             Wait::VirtualIp | Wait::Snapshot | Wait::Settings | Wait::Sync => BTreeSet::new(),
         };
         if holders.is_empty() { [Holder::Environment].into() } else { holders }
+    }
+
+    /// Returns the indexes of the drained machines that work waits for, where no other work will make room.
+    #[must_use]
+    pub fn blocking_cordons(&self) -> BTreeSet<usize> {
+        let mut blocking = BTreeSet::new();
+        // A large pool has thousands of waits, and most clusters have no such machine.
+        if self.planned.view.nodes.iter().all(|it| it.step() != Some(Step::Held)) {
+            return blocking;
+        }
+        for holders in self.planned.plan.waits.iter().map(|wait| self.of_wait(*wait)) {
+            if !holders.iter().any(|holder| matches!(holder, Holder::Work(_))) {
+                blocking
+                    .extend(holders.iter().filter_map(|it| if let Holder::Cordon(at) = it { Some(at) } else { None }));
+            }
+        }
+        blocking
     }
 
     /// Returns a cycle among the work that waits only for other such work, or nothing.
@@ -120,7 +140,13 @@ impl<'a> Holders<'a> {
     fn of_machine(&self, at: usize) -> Holder {
         let machine = &self.planned.view.nodes[at];
         let is_under_way = machine.is_in_cycle() || machine.leaving.is_some() || !self.planned.nodes[at].has_joined();
-        if is_under_way { Holder::Work(Work::Machine(at)) } else { Holder::Environment }
+        if is_under_way {
+            Holder::Work(Work::Machine(at))
+        } else if machine.step() == Some(Step::Held) {
+            Holder::Cordon(at)
+        } else {
+            Holder::Environment
+        }
     }
 
     fn position(&self, matches: impl Fn(&Node) -> bool) -> Option<usize> {
@@ -175,6 +201,6 @@ impl NodeView {
 
     /// Checks whether the machine is drained, and its job has not begun.
     fn awaits_job(&self) -> bool {
-        self.step() == Some(muster_state::maintenance::record::Step::Drained)
+        self.step() == Some(Step::Drained)
     }
 }

@@ -226,6 +226,7 @@ impl Model {
                 observation: Some(Observation { found: true, ready: true, ..Observation::default() })
                     .filter(|_| job.kind == JobKind::WaitReady),
                 summary: String::new(),
+                kept_static_pods: matches!(job.kind, JobKind::UpdateKubeletPki | JobKind::RestartKubelet),
                 // Every other machine needs a reboot.
                 patch: matches!(job.kind, JobKind::PreparePatch | JobKind::Patch).then(|| {
                     Box::new(PatchResult {

@@ -1,7 +1,8 @@
 //! Describes the next passes of a rotation, what blocks them, and what they cannot renew.
 
 use muster_model::{ca_rotation::SigningKey, claim};
-use muster_proto::admin::v1::{CaRotationPlan, RolloutPlan, rollout_plan::Step};
+use muster_planner::estimate::Estimator;
+use muster_proto::admin::v1::{CaRotationPlan, RolloutPlan};
 use muster_proto::{
     admin::v1::{
         Problem,
@@ -9,7 +10,12 @@ use muster_proto::{
     },
     fix,
 };
-use muster_state::{State, ca_rotation::record::RotationPass, record::Cluster};
+use muster_state::{
+    State,
+    ca_rotation::record::RotationPass,
+    maintenance::{history::TimedStep, record::Stage},
+    record::Cluster,
+};
 
 use super::Intent;
 use crate::{
@@ -19,12 +25,9 @@ use crate::{
     },
     context::Server,
     kubernetes::access::is_simulated,
+    maintenance::rollout_plan::{seconds, step},
 };
 
-/// The estimated duration of one control plane's update.
-const CONTROL_PLANE_SECONDS: u32 = 30;
-/// The estimated duration of one kubelet's update.
-const KUBELET_SECONDS: u32 = 10;
 const PASSES: [(RotationPass, &str); 4] = [
     (RotationPass::Trust, "trust the new keys beside the current ones, restarting one control plane at a time"),
     (RotationPass::Reissue, "change the signing keys, and reissue the certificates of control planes and kubelets"),
@@ -63,7 +66,7 @@ pub(super) fn blockers(state: &State, cluster: &Cluster, intent: &Intent) -> Vec
     all
 }
 
-fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32) -> Vec<Problem> {
+fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32, estimator: Estimator<'_>) -> Vec<Problem> {
     let (replaces, has_ca) = (intent.until == RotationPass::Replace, intent.keys.contains(&SigningKey::Cluster));
     let (name, begins) = (&cluster.spec.name, intent.action.is_none());
     let omitted = SigningKey::ALL.iter().filter(|key| begins && !intent.keys.contains(key));
@@ -74,7 +77,8 @@ fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32) -> Vec<Prob
     let outage = format!(
         "OUTAGE: the API is unavailable for about {} s, Nodes are not Ready until their kubelets have restarted, and Pods that use \
          the API fail until they restart; pauses, windows and maxUnavailable do not apply",
-        (control_planes + 1) * CONTROL_PLANE_SECONDS
+        (control_planes + 1)
+            * estimator.batch(TimedStep::Rotation(RotationPass::Replace, Stage::ControlPlanes)).seconds()
     );
     warn(replaces, Kind::Downtime, &outage, fix![]);
     warn(
@@ -207,14 +211,17 @@ pub(super) async fn build(server: &Server, cluster: &Cluster, intent: &Intent) -
         for node in state.nodes_of(&cluster.id).filter(|node| node.has_joined()) {
             *if node.is_control_plane() { &mut plan.control_planes } else { &mut plan.workers } += 1;
         }
+        let estimator = Estimator::new(state, cluster);
+        let passes = PASSES.into_iter().filter(|(pass, _)| (intent.from..=intent.until).contains(pass));
+        plan.steps
+            .extend(passes.map(|(pass, text)| step(&pass.to_string(), text.to_owned(), estimator.rotation_pass(pass))));
+        (plan.seconds, plan.guess) = (seconds(&plan.steps), plan.steps.iter().any(|step| step.guess));
+        if intent.until != RotationPass::Replace && !intent.ignores_window {
+            plan.maintenance_windows = cluster.spec.maintenance_windows_for(plan.seconds, state.wall_ms(state.now_ms));
+        }
+        plan.warnings = warnings(cluster, intent, plan.control_planes, estimator);
         (plan, is_simulated(state, cluster))
     });
-    let seconds = plan.control_planes * (CONTROL_PLANE_SECONDS + KUBELET_SECONDS) + plan.workers * KUBELET_SECONDS;
-    for (pass, text) in PASSES.into_iter().filter(|(pass, _)| (intent.from..=intent.until).contains(pass)) {
-        plan.steps.push(Step { version: pass.to_string(), text: text.to_owned(), seconds });
-        plan.seconds += seconds;
-    }
-    plan.warnings = warnings(cluster, intent, plan.control_planes);
     let mut remaining = Remaining::default();
     if !is_simulated && plan.blockers.is_empty() {
         remaining = Box::pin(inspect(server, cluster, intent, &mut plan)).await;

@@ -66,6 +66,7 @@ impl World {
         }
         let report = match report {
             JobOutcome::Succeeded { .. } => JobOutcome::Succeeded {
+                kept_static_pods: false,
                 patch: None,
                 members: joins_etcd.then(|| self.etcd.clone()),
                 observation: (kind == JobKind::WaitReady).then(|| Observation {

@@ -21,7 +21,13 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
         Ok(Outcome::Started | Outcome::Progress) => JobOutcome::Running { phase: clip(&wire.phase), observation },
         Ok(Outcome::Succeeded) => {
             let (members, patch) = (wire.etcd_members.map(members), wire.patch.map(patch));
-            JobOutcome::Succeeded { members, observation, summary: clip(&wire.summary), patch }
+            JobOutcome::Succeeded {
+                members,
+                observation,
+                summary: clip(&wire.summary),
+                patch,
+                kept_static_pods: wire.kept_static_pods,
+            }
         }
         Ok(Outcome::Failed) => {
             let Failure { cause, message, clean } = wire.failure.unwrap_or_default();

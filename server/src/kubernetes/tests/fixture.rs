@@ -346,8 +346,13 @@ async fn admit(server: &Server, id: &str, pool: &str, name: &str, address: &str)
 async fn succeed(server: &Server, node: &NodeId, step: JobKind) {
     let attempt = server.store.read(|state| state.nodes[node].attempt);
     let observation = Observation { found: true, ready: true, ..Observation::default() };
-    let outcome =
-        JobOutcome::Succeeded { members: None, observation: Some(observation), summary: String::new(), patch: None };
+    let outcome = JobOutcome::Succeeded {
+        members: None,
+        observation: Some(observation),
+        summary: String::new(),
+        patch: None,
+        kept_static_pods: false,
+    };
     let report = Report { node: node.clone(), attempt, job: step.step_id().into(), outcome, elapsed_ms: 1 };
     server.store.propose(report).await.unwrap();
 }

@@ -8,19 +8,19 @@ use muster_model::configuration::{
     kubelet_overrides,
 };
 use muster_proto::{
-    admin::v1::{Problem, problem::Kind as ProblemKind},
+    admin::v1::{Problem, problem::Kind as ProblemKind, rollout_plan::Step},
     fix,
 };
-use muster_state::record::Node;
+use muster_state::{
+    configuration::Parts,
+    maintenance::{history::TimedStep, record::Stage},
+    record::Node,
+};
 
-use super::{CONTROL_PLANE_S, Inputs, KUBELET_S, RolloutPlan, SNAPSHOT_S, count, format_names};
+use super::{CONFIGURATION, Inputs, RolloutPlan, format_names, step};
 
 /// The first minor version whose `kubeadm upgrade` can skip an add-on that exists.
 const ADDON_PHASE_MINOR: u32 = 32;
-/// The estimated duration of a step that only reads or writes a few objects, in seconds.
-const QUICK_S: u32 = 10;
-/// The estimated time to restart one kube-proxy Pod, in seconds.
-const PROXY_POD_S: u32 = 3;
 /// The maximum number of manual configuration changes (drift) that a rollout plan lists.
 const CHANGES_SHOWN: usize = 20;
 
@@ -57,84 +57,67 @@ pub(super) fn restarts_proxy(inputs: &Inputs<'_>) -> bool {
         || (inputs.request.options.overwrite_drift && has_drift())
 }
 
-/// Returns the rollout steps that change the configuration, in the format of
-/// [`RolloutPlan::steps`].
-pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<(String, String, u32)> {
+/// Returns the rollout steps that change the configuration.
+pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<Step> {
     if inputs.generations.is_empty() {
         return Vec::new();
     }
-    let planes = || inputs.control_planes().filter(|node| inputs.configures(node).control_plane);
-    let kubelets = || inputs.nodes.iter().copied().filter(|node| inputs.configures(node).kubelet);
-    let (plane_names, planes_s) = (format_names(planes().map(Node::label)), CONTROL_PLANE_S * count(planes().count()));
-    let hosts = || inputs.nodes.iter().filter(|node| inputs.configures(node).host);
-    let mut steps = Vec::from_iter(format_names(hosts().map(|node| node.label())).map(|names| {
+    let names = |is_affected: fn(Parts) -> bool| {
+        format_names(inputs.nodes.iter().filter(|node| is_affected(inputs.configures(node))).map(|node| node.label()))
+    };
+    let estimate = |stage, is_affected: fn(Parts) -> bool| {
+        inputs.estimator().step(TimedStep::Configuration(stage), |node| is_affected(inputs.configures(node)))
+    };
+    let once = |stage| inputs.estimator().batch(TimedStep::Configuration(stage));
+    let (planes, kubelets) = (names(|it| it.control_plane), names(|it| it.kubelet));
+    let restarts = estimate(Stage::ControlPlanes, |it| it.control_plane) + once(Stage::Settings);
+    let mut steps = Vec::from_iter(names(|it| it.host).map(|names| {
         let text = format!("apply the host settings without drains, first to one node of each pool: {names}");
-        let waves = inputs.cluster.spec.pools.iter().map(|pool| {
-            let affected = count(inputs.of_pool(pool).filter(|node| inputs.configures(node).host).count());
-            affected
-                .checked_sub(1)
-                .map_or(0, |others| 1 + others.div_ceil(pool.budget(count(inputs.of_pool(pool).count()))))
-        });
-        (text, QUICK_S * waves.sum::<u32>())
+        (text, estimate(Stage::Hosts, |it| it.host))
     }));
-    if plane_names.is_some() || kubelets().next().is_some() {
-        steps.push(("check the change on the affected nodes; no downtime".to_owned(), QUICK_S));
+    if planes.is_some() || kubelets.is_some() {
+        let text = "check the change on the affected nodes; no downtime";
+        steps.push((text.to_owned(), once(Stage::Check) + once(Stage::Prepare)));
     }
-    if let Some(names) = &plane_names {
+    if let Some(names) = &planes {
         if !inputs.request.options.no_snapshot && !inputs.cluster.spec.has_external_etcd() {
-            steps.push(("take an etcd snapshot".to_owned(), SNAPSHOT_S));
+            steps.push(("take an etcd snapshot".to_owned(), once(Stage::Snapshot)));
         }
         let endpoint = &inputs.cluster.configuration.desired().settings.endpoint;
         let host = muster_model::configuration::endpoint::host(endpoint);
         let first = changes_endpoint(inputs).then(|| format!("add {host} to the API server's certificate, and "));
         let first = first.unwrap_or_default();
-        steps.push((format!("{first}restart the changed static Pods, one control plane at a time: {names}"), planes_s));
+        steps.push((format!("{first}restart the changed static Pods, one control plane at a time: {names}"), restarts));
     }
-    steps.extend(kubeconfig_steps(inputs));
-    if let Some(names) = format_names(kubelets().map(Node::label)) {
-        let waves = inputs.cluster.spec.pools.iter().map(|pool| {
-            let affected = count(inputs.of_pool(pool).filter(|node| inputs.configures(node).kubelet).count());
-            let is_worker = pool.role == muster_model::Role::Worker;
-            let budget = if is_worker { pool.budget(count(inputs.of_pool(pool).count())) } else { 1 };
-            affected.checked_sub(1).map_or(0, |others| 1 + others.div_ceil(budget))
-        });
-        let moved = kubelets().filter(|node| inputs.cluster.destination_of(node).is_some());
-        let moved = format_names(moved.map(Node::label)).map(|names| format!("; move {names} to another pool"));
-        let (limits, moved) = (inputs.domain_limit(), moved.unwrap_or_default());
+    if let Some(names) = names(|it| it.kubeconfigs) {
+        let endpoint = &inputs.cluster.configuration.desired().settings.endpoint;
+        let switch = inputs.estimator().step(TimedStep::KubeconfigSwitch, |node| inputs.configures(node).kubeconfigs);
+        steps.extend([
+            (format!("check from each node that {endpoint} leads to this cluster; no downtime"), once(Stage::Prepare)),
+            (format!("switch kubeconfigs to {endpoint} and restart kubelets, without drains: {names}"), switch),
+        ]);
+    }
+    if let Some(names) = kubelets {
+        let is_moved = |node: &&&Node| inputs.configures(node).kubelet && inputs.cluster.destination_of(node).is_some();
+        let moved = format_names(inputs.nodes.iter().filter(is_moved).map(|node| node.label()));
+        let moved = moved.map(|names| format!("; move {names} to another pool")).unwrap_or_default();
+        let limits = inputs.domain_limit();
         let text = format!(
             "drain nodes and restart their kubelets{limits}, within each pool's maxUnavailable: {names}{moved}"
         );
-        steps.push((text, KUBELET_S * waves.max().unwrap_or(1)));
+        steps.push((text, estimate(Stage::Kubelets, |it| it.kubelet)));
     }
     if restarts_proxy(inputs) {
-        steps.push((
-            "restart kube-proxy, one Pod at a time".to_owned(),
-            QUICK_S + PROXY_POD_S * count(inputs.nodes.len()),
-        ));
+        let text = "restart kube-proxy, one Pod at a time";
+        steps.push((text.to_owned(), inputs.estimator().step(TimedStep::ProxyRestart, |_| true)));
     }
     let also = if changes_endpoint(inputs) { " and cluster-info" } else { "" };
-    steps.push((format!("update kubeadm's ConfigMaps{also}"), QUICK_S));
+    steps.push((format!("update kubeadm's ConfigMaps{also}"), once(Stage::Publish)));
     if restart_passes(inputs) > 1 {
         let text = "once every API server can read the new encryption key, restart them to encrypt with it";
-        steps.push((text.to_owned(), planes_s));
+        steps.push((text.to_owned(), restarts));
     }
-    steps.into_iter().map(|(text, seconds)| ("config".to_owned(), text, seconds)).collect()
-}
-
-/// Returns the steps that switch nodes to a new endpoint, each with its duration in seconds.
-fn kubeconfig_steps(inputs: &Inputs<'_>) -> Vec<(String, u32)> {
-    let nodes = || inputs.nodes.iter().copied().filter(|node| inputs.configures(node).kubeconfigs);
-    let Some(names) = format_names(nodes().map(Node::label)) else { return Vec::new() };
-    let endpoint = &inputs.cluster.configuration.desired().settings.endpoint;
-    let waves = inputs.worker_pools().map(|pool| {
-        let affected = count(inputs.of_pool(pool).filter(|node| inputs.configures(node).kubeconfigs).count());
-        affected.div_ceil(pool.budget(count(inputs.of_pool(pool).count())))
-    });
-    let turns = count(nodes().filter(|node| node.is_control_plane()).count()) + waves.max().unwrap_or_default();
-    vec![
-        (format!("check from each node that {endpoint} leads to this cluster; no downtime"), QUICK_S),
-        (format!("switch kubeconfigs to {endpoint} and restart kubelets, without drains: {names}"), QUICK_S * turns),
-    ]
+    steps.into_iter().map(|(text, estimate)| step(CONFIGURATION, text, estimate)).collect()
 }
 
 /// Adds a warning to `plan` if the rollout would replace a configuration that is newer than Muster's

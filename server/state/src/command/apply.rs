@@ -86,6 +86,7 @@ impl State {
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
             self.track_drain_suspensions();
+            self.track_stopwatches();
             self.settle_operations(request, last_operation);
             if let Some(granting) = granting {
                 self.record_grants(granting);
@@ -122,6 +123,7 @@ impl State {
         self.now_ms = self.now_ms.max(now_ms);
         let reply = command.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
         self.track_drain_suspensions();
+        self.track_stopwatches();
         self.settle_operations(None, self.last_operation);
         self.changes.clear();
         self.requested.clear();

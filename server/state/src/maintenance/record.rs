@@ -73,6 +73,9 @@ pub struct ClusterMaintenance {
     /// When Muster last started a patch for the pools' `osUpdates`.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub patched_ms: u64,
+    /// The last duration of each step that the cluster has completed.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub history: Vec<super::history::Timing>,
 }
 
 /// A pending comparison of the Nodes' cordons with the records.
@@ -248,6 +251,9 @@ pub struct Rollout {
     /// The options of the CA rotation that the rollout applies, with one run for each of its passes.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rotation: Option<RotationOptions>,
+    /// The measurement of the current stage. `None` once something has failed in it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub stopwatch: Option<super::history::Stopwatch>,
 }
 
 /// The proof that one control plane can change its encryption keys without making data unreadable.
@@ -492,6 +498,16 @@ pub struct Hold {
     pub since_ms: u64,
     /// The options of the user's drain, with which the machine is drained again after a restore.
     pub drain: DrainOptions,
+    /// The unfinished work that may have left the machine partly changed. `None` if a user has drained it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub interrupted: Option<Purpose>,
+}
+
+impl Hold {
+    /// Creates the hold of a user's drain.
+    pub(crate) const fn requested(drain: DrainOptions, since_ms: u64) -> Self {
+        Self { since_ms, drain, interrupted: None }
+    }
 }
 
 /// A step of a machine's maintenance operation.
@@ -530,7 +546,7 @@ impl Cycle {
             drain: DrainOptions::default(),
             own_drain: None,
             now: false,
-            hold: (step == Step::Held).then(|| Hold { since_ms: now_ms, drain: DrainOptions::default() }),
+            hold: (step == Step::Held).then(|| Hold::requested(DrainOptions::default(), now_ms)),
             began_ms: now_ms,
             drained_ms: 0,
             step_ms: now_ms,
@@ -554,8 +570,10 @@ impl Cycle {
         (self.waits_for, self.healthy_ms) = (Message::default(), None);
         self.is_wait_reported &= step != Step::Verifying;
         if step == Step::Held {
+            let interrupted = Some(self.purpose).filter(|purpose| *purpose != Purpose::Drain);
             // The options of the work that has ended must not apply to a later drain.
-            let drain = self.keep_cordon(&DrainOptions::default(), now_ms).drain.clone();
+            let unrequested = Hold { since_ms: now_ms, drain: DrainOptions::default(), interrupted };
+            let drain = self.hold.get_or_insert(unrequested).drain.clone();
             (self.purpose, self.drain, self.own_drain, self.now) = (Purpose::Drain, drain, None, false);
         }
     }
@@ -570,9 +588,9 @@ impl Cycle {
         self.drain = options.or(&self.drain);
     }
 
-    /// Returns the machine's hold. If it has none, begins one with these options.
-    pub(crate) fn keep_cordon(&mut self, drain: &DrainOptions, now_ms: u64) -> &mut Hold {
-        self.hold.get_or_insert_with(|| Hold { since_ms: now_ms, drain: drain.clone() })
+    /// Begins a hold with these options, unless the machine has one.
+    pub(crate) fn keep_cordon(&mut self, drain: &DrainOptions, now_ms: u64) {
+        self.hold.get_or_insert_with(|| Hold::requested(drain.clone(), now_ms));
     }
 
     /// Advances to the final maintenance step: the machine is uncordoned, or stays cordoned if a

@@ -265,3 +265,31 @@ fn addon_of_the_cluster_file_holds_up_a_rollout_but_not_a_reboot() {
     fleet.run();
     assert_eq!(fleet.jobs(JobKind::UpdateKubelet).len(), 5);
 }
+
+#[test]
+fn leases_are_awaited_after_a_kubelet_update_unless_the_static_pods_kept_running() {
+    let kept = JobOutcome::Succeeded {
+        members: None,
+        observation: None,
+        summary: String::new(),
+        patch: None,
+        kept_static_pods: true,
+    };
+    for (outcome, is_open) in [(kept, true), (done(None), false), (failed("no space left"), false)] {
+        let mut fleet = Fleet::new();
+        fleet.world.done(upgrade(&[NEW]));
+        let job = fleet.run_until(|job| job.kind == JobKind::UpdateKubelet && job.node == id(1)).unwrap();
+        fleet.end(&job, outcome);
+        assert_eq!(fleet.world.state.are_leases_renewed(fleet.cluster()), is_open);
+    }
+}
+
+#[test]
+fn nodes_with_a_dns_replica_are_drained_last() {
+    let mut fleet = Fleet { dns_nodes: vec![id(1), id(4)], ..Fleet::new() };
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run();
+    let (control_planes, workers): (Vec<_>, Vec<_>) =
+        fleet.jobs(JobKind::UpdateKubelet).into_iter().partition(|node| *node <= id(3));
+    assert_eq!((control_planes, workers), ([2, 3, 1].map(id).into(), [5, 4].map(id).into()));
+}

@@ -21,7 +21,13 @@ fn patch(machines: &[u8]) -> MaintainNodes {
 }
 
 fn result(result: PatchResult) -> JobOutcome {
-    JobOutcome::Succeeded { members: None, observation: None, summary: String::new(), patch: Some(Box::new(result)) }
+    JobOutcome::Succeeded {
+        members: None,
+        observation: None,
+        summary: String::new(),
+        patch: Some(Box::new(result)),
+        kept_static_pods: false,
+    }
 }
 
 pub(super) fn downloaded(package: &str) -> JobOutcome {

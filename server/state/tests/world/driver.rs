@@ -162,7 +162,13 @@ fn at_step(state: &State, node: &Node, place: &Placement, step: &Job) -> Option<
     } else {
         let members = (step.kind == JobKind::JoinEtcd).then(|| vec![member(place.name.as_str(), false)]);
         let observation = Observation { found: true, ready: true, ..Observation::default() };
-        JobOutcome::Succeeded { members, observation: Some(observation), summary: String::new(), patch: None }
+        JobOutcome::Succeeded {
+            members,
+            observation: Some(observation),
+            summary: String::new(),
+            patch: None,
+            kept_static_pods: false,
+        }
     };
     Some(report(node, step.kind, outcome).into())
 }
@@ -298,7 +304,7 @@ pub(crate) fn failure(cause: &str, clean: bool) -> JobOutcome {
 
 /// Returns a successful outcome, with etcd's member list if given.
 pub(crate) fn done(members: Option<Vec<EtcdMember>>) -> JobOutcome {
-    JobOutcome::Succeeded { members, observation: None, summary: String::new(), patch: None }
+    JobOutcome::Succeeded { members, observation: None, summary: String::new(), patch: None, kept_static_pods: false }
 }
 
 /// Returns a failed outcome that left the machine unchanged.

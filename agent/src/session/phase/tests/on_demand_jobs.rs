@@ -17,7 +17,7 @@ fn begun(ids: &[&str]) -> Driver {
 fn interrupted_job_runs_again_after_an_agent_restart_without_resetting_the_machine() {
     let mut driver = Driver::instructed(begun(&["job-1"]).phase.journal().clone(), mk_orders(&["job-1"]));
     driver.opened();
-    assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);
+    assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Remainder)]);
     driver.fail(&key(1, "job-1"), true);
     assert!(driver.phase.journal().joined && driver.phase.journal().changed_by.is_some());
 }

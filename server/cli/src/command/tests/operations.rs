@@ -21,7 +21,7 @@ fn mk_ending(outcome: Outcome) -> World {
 
 #[tokio::test]
 async fn only_a_succeeded_operation_exits_with_zero_and_progress_is_printed_once() {
-    let done = run("operation wait op-1", mk_ending(Outcome::Succeeded)).await;
+    let done = run("operation wait op-1 --verbose", mk_ending(Outcome::Succeeded)).await;
     assert_eq!((done.outcome, done.out.as_str()), (Ok(Exit::Done), "node/w1 polished\nthe end\n"));
     assert_eq!(done.err.matches("it is dusty").count(), 1, "{}", done.err);
     for outcome in [Outcome::Pending, Outcome::Failed, Outcome::Cancelled, Outcome::Aborted] {

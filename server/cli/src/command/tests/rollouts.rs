@@ -20,7 +20,7 @@ spec:
 ";
 const SECRET: &str = "correct horse battery staple";
 const CHANGE: &str = "spec.files: /etc/kubernetes/files/key added (control-plane restart)";
-const PROGRESS: &str = "generation 2: kubelets, 1 of 3 machines";
+const PROGRESS: &str = "generation 2: kubelets";
 const KEEP: &str = "kubeadm:\n  kubelet:\n    maxPods: 200";
 
 /// Writes the cluster file and the source of its managed file. Returns the `apply` command line.

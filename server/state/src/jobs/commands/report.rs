@@ -52,6 +52,9 @@ pub enum JobOutcome {
         /// The result of `prepare-patch` or `patch`.
         #[serde(default, skip_serializing_if = "crate::is_default")]
         patch: Option<Box<PatchResult>>,
+        /// Whether the agent saw that no static Pod's process changed while the job ran.
+        #[serde(default, skip_serializing_if = "crate::is_default")]
+        kept_static_pods: bool,
     },
     /// The job has failed. For a join step, the cause determines whether it is retried.
     Failed {
@@ -90,6 +93,7 @@ impl Report {
         self.outcome.check(job.kind)?;
         let Some(job) = self.record_outcome(state, context.now_ms) else { return Ok(()) };
         let at = ReportedJob { node: &self.node, kind: job.kind, elapsed_ms: self.elapsed_ms, now_ms: context.now_ms };
+        let kept_static_pods = matches!(self.outcome, JobOutcome::Succeeded { kept_static_pods: true, .. });
         match (&job.input, self.outcome) {
             (JobInput::Step, JobOutcome::Running { observation, .. }) => observe(state, &at, observation),
             (JobInput::Step, JobOutcome::Succeeded { observation, .. }) => {
@@ -110,7 +114,9 @@ impl Report {
             }
         }
         if !job.kind.is_step() && !job.is_open() {
-            state.note_restart(&job);
+            if !kept_static_pods || job.failures > 0 {
+                state.note_restart(&job);
+            }
             state.refresh_if_exclusive(job.kind, &job.node);
         }
         if let Some(node) = state.nodes.get_mut(&self.node) {

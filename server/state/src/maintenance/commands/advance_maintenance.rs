@@ -140,10 +140,14 @@ impl AdvanceMaintenance {
         match self.next {
             MaintenanceMove::EnterStage(stage) => {
                 require(self.position.is_some_and(|it| it.stage != stage))?;
+                if self.position.is_some_and(|it| it.stage < stage) {
+                    state.cluster_mut(id)?.maintenance.complete_stage_timing(context.now_ms);
+                }
                 enter_stage(state, id, stage);
             }
             MaintenanceMove::EndRun => {
                 require(cluster.maintenance.running().is_some_and(|rollout| is_run_complete(state, cluster, rollout)))?;
+                state.cluster_mut(id)?.maintenance.complete_stage_timing(context.now_ms);
                 end_run(state, id);
             }
             MaintenanceMove::StartJob { node, kind, argument } => start_job::apply(state, id, &node, kind, argument)?,
@@ -284,6 +288,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     if begins_upgrade {
         state.pin_before_upgrade(id, snapshot.map(|(number, _)| number));
     }
+    state.begin_stage_timing(id, stage);
     state.event(false, Reason::RolloutAdvanced, text, Some(id.clone()), None);
     state.refresh_cluster(id);
 }
@@ -377,7 +382,7 @@ fn start_cycle(state: &mut State, cluster_id: &ClusterId, id: &NodeId, purpose: 
     let own = &mut node.maintenance;
     let request = own.request.take();
     let (drain, now) = request.as_ref().map(|request| (request.drain.clone(), request.now)).unwrap_or_default();
-    let hold = (purpose == Purpose::Drain).then(|| Hold { since_ms: now_ms, drain: drain.clone() });
+    let hold = (purpose == Purpose::Drain).then(|| Hold::requested(drain.clone(), now_ms));
     own.replace_cycle(Cycle { drain, now, hold, ..Cycle::new(purpose, Step::Draining, now_ms) });
     let required = (purpose == Purpose::Reboot && request.is_none()).then(msg::reboot_required);
     let text = msg::drain_started(&cluster.describe_purpose(purpose), &required);

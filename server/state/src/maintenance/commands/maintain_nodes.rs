@@ -266,6 +266,9 @@ impl MaintainNodes {
                 allows_quorum_loss: false,
             })
         };
+        if self.action == NodeAction::Drain {
+            own.cycle.iter_mut().flat_map(|cycle| &mut cycle.hold).for_each(|hold| hold.interrupted = None);
+        }
         match (self.action, &mut own.cycle) {
             (NodeAction::Drain, Some(cycle)) if cycle.is_active() && !cycle.is_ending() => {
                 cycle.keep_cordon(&self.drain, now_ms);

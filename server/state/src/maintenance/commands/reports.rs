@@ -34,6 +34,9 @@ impl State {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get_mut(&place.cluster)) else { return };
         cluster.maintenance.moved_ms = now_ms;
         self.changes.push(Change::Cluster(cluster.id.clone()));
+        if job.state == JobState::Failed {
+            cluster.maintenance.discard_stage_timing();
+        }
         // Such a run was not allowed to remove the keys. The next job follows a new scan.
         let lacked_proof = cluster.have_cleared_keys_expired(job, now_ms.saturating_sub(job.elapsed_ms));
         if job.state == JobState::Failed && lacked_proof {
@@ -256,8 +259,9 @@ impl State {
 
     /// Ends the maintenance operation of a node that has been uncordoned.
     pub(crate) fn end_cycle(&mut self, id: &NodeId) {
+        let Some(cycle) = self.nodes.get_mut(id).and_then(|node| node.maintenance.cycle.take()) else { return };
+        self.complete_cycle_timing(id, &cycle);
         let Some(node) = self.nodes.get_mut(id) else { return };
-        let Some(cycle) = node.maintenance.cycle.take() else { return };
         let is_cordoned = cycle.still_cordoned;
         let cordon = if is_cordoned { msg::cordoned_by_other() } else { msg::node_uncordoned() };
         let text = if cycle.purpose == Purpose::Return {
