@@ -120,6 +120,8 @@ class Watcher:
     def check_replicas(self):
         duplicates = workloads.duplicate_replicas(self.world)
         since = self.track("violations", "a replica runs twice", bool(duplicates) and self.world.ledger.restored is None)
+        if since:
+            self.world.log(f"these Pods run on several machines: {duplicates}")
         if since and time.time() > since + 4:
             self.world.violate("one replica", f"these Pods run on several machines: {duplicates}")
 

@@ -34,7 +34,7 @@ def is_useful(words):
 class User:
     def __init__(self, world):
         self.world, self.lab = world, world.lab
-        self.first_seen, self.tried_at = {}, {}
+        self.logged, self.first_seen, self.tried_at = set(), {}, {}
         self.problems = []
 
     def converge(self, is_busy):
@@ -61,7 +61,8 @@ class User:
             defect = self.reported_defect(is_busy()) or (self.world.has_kubernetes and self.observed_defect()) or self.failed_snapshot()
         except Unknown as error:
             defect = f"no answer: {error}"
-        if defect and self.first_seen.setdefault(defect, time.time()) > time.time() - 1:
+        if defect and defect not in self.logged:
+            self.logged.add(defect)
             self.world.log(f"not healthy: {defect}")
         return defect
 
@@ -121,6 +122,9 @@ class User:
         """Run one printed command: of the first problem that has one, the command that was tried longest ago."""
         now = time.time()
         self.end_own_drains()
+        # A problem that comes back is new, and justifies no last resort yet.
+        current = {(problem["kind"], problem.get("subject")) for problem in self.problems}
+        self.first_seen = {key: since for key, since in self.first_seen.items() if key in current}
         # The servers' administrator is still at work.
         for problem in [] if self.world.servers.locked() else self.problems:
             key = (problem["kind"], problem.get("subject"))

@@ -74,12 +74,21 @@ def failing_probes(world, machine):
         return []
 
 
+def processes(root):
+    """Return the cmdline file of each process of a machine. Early in its boot, it still has the host's /proc."""
+    try:
+        found = [] if (root / "proc").samefile("/proc") else list((root / "proc").glob("[0-9]*/cmdline"))
+    except OSError:
+        found = []
+    return found
+
+
 def duplicate_replicas(world):
     """Return the Pods of the StatefulSet whose process runs on several machines."""
     machines = collections.defaultdict(set)
     for machine in NODES:
         root = world.lab.root(machine)
-        for process in (root / "proc").glob("[0-9]*/cmdline") if root else []:
+        for process in processes(root) if root else []:
             try:
                 words = pathlib.Path(process).read_bytes().split(b"\0")
             except OSError:
