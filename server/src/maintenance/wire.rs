@@ -20,7 +20,7 @@ use muster_state::{
     maintenance::record::Publication,
     maintenance::record::{Purpose, Rollout, StageEntry, Step},
     message::msg,
-    record::{Cluster, JobKind, Node, Operation},
+    record::{Cluster, JobKind, JobState, Node, Operation},
 };
 
 use super::rollout_plan::format_names;
@@ -552,6 +552,9 @@ fn current_activity(state: &State, node: &Node) -> String {
                 node.label()
             ),
             (None, _) => format!("its agent disconnected during {}, which continues when it reconnects", job.kind),
+            (Some(_), _) if job.state == JobState::Waiting => {
+                format!("its agent has not begun {} yet; it runs one job at a time", job.kind)
+            }
             (Some(_), "") => format!("{} is running", job.kind),
             (Some(_), phase) => format!("{} is running ({})", job.kind, muster_model::claim::word(phase)),
         };

@@ -662,3 +662,30 @@ fn findings_from_before_a_join_are_hidden_only_while_the_restore_needs_the_machi
     advance(&mut world);
     assert_eq!((record(&world).stage, checks(&mut world, 2)), (RestoreStage::Rejoin, 1), "it joins as a new machine");
 }
+
+#[test]
+fn worker_finishes_the_update_that_it_had_begun_before_a_restore() {
+    use muster_state::maintenance::record::{Cycle, Purpose, Step};
+    use muster_state::record::{Job, JobInput};
+    for (outcome, step) in [(driver::done(None), Step::Uncordoning), (driver::failed("no Pod starts"), Step::Held)] {
+        let mut world = with_snapshot();
+        world.state.last_job += 1;
+        let update = muster_state::JobId::numbered(world.state.last_job);
+        let worker = world.state.nodes.get_mut(&id(4)).unwrap();
+        let job = Job::steps(&id(4), &[JobKind::JoinWorker], 1).remove(0);
+        let (kind, input) = (JobKind::UpdateKubelet, JobInput::Maintenance(muster_model::JobArgument::None));
+        worker.jobs.push(Job { id: update.clone(), kind, input, ..job });
+        worker.maintenance.cycle = Some(Cycle::new(Purpose::Update, Step::Working, 1));
+        world.done(restore(&[]));
+        end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+        (1..=3).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+        world.report(&id(1), driver::done(None));
+        advance(&mut world);
+        world.state.clusters.get_mut(&c1()).unwrap().maintenance.cordon_check = None;
+
+        world.done(muster_state::command::Report::new(id(4), update, outcome));
+        assert_eq!(world.node(&id(4)).maintenance.cycle.as_ref().map(|cycle| cycle.step), Some(step));
+        let checks_cordons = cluster(&world).maintenance.cordon_check.is_some();
+        assert_eq!(checks_cordons, step == Step::Held, "the snapshot may lack the cordon");
+    }
+}

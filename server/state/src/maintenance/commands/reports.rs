@@ -13,7 +13,7 @@ use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
     maintenance::record::{Cycle, Purpose, Restored, Step},
     message::{Message, msg},
-    record::{Job, JobInput, JobKind, JobState, Node},
+    record::{Job, JobInput, JobKind, JobState, Node, Restore, RestoreStage},
 };
 
 /// The maximum number of items kept in each list of a stored cluster inspection result.
@@ -101,6 +101,11 @@ impl State {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
         let is_upgraded = cluster.is_some_and(|cluster| cluster.maintenance.running().is_some());
+        // The snapshot may lack the cordon that the node now keeps.
+        let began_ms = node.maintenance.cycle.as_ref().map_or(u64::MAX, |cycle| cycle.began_ms);
+        let is_later =
+            |it: &Restore| matches!(it.stage, RestoreStage::Rejoin | RestoreStage::Done) && it.stage_ms >= began_ms;
+        let restored = cluster.filter(|it| it.restore.as_ref().is_some_and(is_later)).map(|it| it.id.clone());
         match &mut node.maintenance.cycle {
             Some(cycle) if cycle.purpose == Purpose::Update && !is_upgraded => cycle.enter(Step::Held, self.now_ms),
             cycle if is_upgraded || cycle.as_ref().is_some_and(|cycle| cycle.is_at_work()) => {
@@ -113,6 +118,7 @@ impl State {
             Some(_) | None => {}
         }
         self.node_event(true, Reason::MaintenanceFailed, why, id);
+        restored.iter().for_each(|cluster| self.request_cordon_check(cluster, Restored::Cluster));
         // The rollout may stay stopped for long, with some nodes already changed.
         if is_upgraded {
             self.request_backup();

@@ -5,7 +5,7 @@ use muster_model::{JobArgument, claim, configuration::difference::Component};
 use crate::{
     Change, ClusterId, NodeId, NodeName, PauseReason, Reason, State,
     disruption::Override,
-    maintenance::record::Restored,
+    maintenance::record::{Purpose, Restored},
     message::{Message, msg},
     record::{Job, JobInput, JobKind, JobState, Labelling, LockKind, Node, RemovalStage, Restore, RestoreStage},
     restore::RestoreAction,
@@ -133,7 +133,14 @@ impl State {
             let cycle =
                 node.maintenance.cycle.as_mut().filter(|it| it.hold.is_none() && !it.is_at_work() && !it.is_ending());
             cycle.into_iter().filter(|it| it.is_active()).for_each(|it| it.leave(now_ms));
-            node.hold(why.clone(), now_ms);
+            let is_updating =
+                node.maintenance.cycle.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_at_work());
+            if is_updating && !old.contains(&node.id) {
+                // Its agent continues the job anyway, and would roll it back for lack of the leader's probe Pod.
+                node.leave_upgrade(why.clone(), now_ms);
+            } else {
+                node.hold(why.clone(), now_ms);
+            }
             if old.contains(&node.id) {
                 node.withdraw_jobs(|_| true, why.clone(), now_ms);
                 // A user's drain is repeated once the machine has joined again.
