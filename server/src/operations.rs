@@ -1,5 +1,4 @@
 //! Operations: long-running work of any kind, with its progress and its outcome.
 
 pub(crate) mod api;
-mod progress;
 pub mod wire;

@@ -254,7 +254,9 @@ impl Simulator {
         for name in faults(planes(state, cluster), "Unavailable=") {
             nodes.entry(name.to_owned()).and_modify(|is_ready| *is_ready = false);
         }
-        nodes.retain(|name, _| faults(planes(state, cluster), "NoNode=").all(|missing| missing != name));
+        for name in faults(planes(state, cluster), "NoNode=") {
+            nodes.remove(name);
+        }
         nodes
     }
 
@@ -273,7 +275,7 @@ impl Simulator {
             let is_cordoned = |node: &&Node| node.maintenance.cycle.as_ref().is_some_and(|turn| !turn.is_ending());
             let object =
                 |node: &Node| json!({ "metadata": { "name": node.label(), "annotations": { CORDONED_BY: "" } } });
-            return list(state.nodes_of(&cluster.id).filter(is_cordoned).map(object));
+            return list(state.active_nodes_of(&cluster.id).filter(is_cordoned).map(object));
         } else if !query.contains("includeObject") {
             return list(Self::nodes(state, cluster).iter().map(|(name, is_ready)| self.node(name, *is_ready)));
         }

@@ -2,6 +2,7 @@
 //! and returns typed replies or refusals.
 
 mod cluster_queue;
+mod full_scans;
 mod journal;
 mod keyed_watch;
 mod quorum_contact;
@@ -14,6 +15,7 @@ use std::{
 };
 
 pub(crate) use cluster_queue::{ClusterQueue, DueClusters};
+pub(crate) use full_scans::{FullScans, full_scan_interval};
 pub use journal::{Journal, Revision};
 use keyed_watch::{KeyedWatch, KeyedWatches};
 use muster_state::{Change, ClusterId, CommandEnvelope, NodeId, Refusal, Reply, Request, State, TypedCommand};
@@ -237,6 +239,13 @@ impl StateStore {
     /// the records of the fleet and its servers.
     pub fn watch_cluster(&self, id: &ClusterId) -> Watch {
         Watch(Subscription::Keyed(self.watches.watch(Change::InCluster(id.clone()))))
+    }
+
+    /// Sleeps for a time that grows with the size of a cluster. A controller that scans the cluster after each
+    /// change calls this in between, so that one scan covers many changes.
+    pub async fn pause_between_scans(&self, id: &ClusterId) {
+        // These scans read tokens, which takes a fraction of the time of a plan.
+        tokio::time::sleep(full_scan_interval(self.read(|state| state.node_count(id))) / 5).await;
     }
 
     /// Watches for future changes to a cluster's own record.

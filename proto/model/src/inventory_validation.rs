@@ -130,8 +130,10 @@ mod tests {
         let entry =
             |name, terms| NamedNode { selector: selector(terms), ..NamedNode::new(NodeName::generate(name, "")) };
         let nodes = vec![entry("a", "serial=a mac=m1"), entry("b", "serial=b mac=m2 mac=m3")];
-        let spec =
-            ClusterSpec { pools: vec![Pool { nodes, ..Pool::new("w", Role::Worker) }], ..ClusterSpec::default() };
+        let spec = ClusterSpec {
+            pools: vec![Pool { nodes: nodes.into(), ..Pool::new("w", Role::Worker) }],
+            ..ClusterSpec::default()
+        };
         let missing = |serial: &str, mac: &str| {
             let facts = Facts { serial: serial.into(), macs: vec![mac.into()], ..Facts::default() };
             spec.near_matches(&facts).into_iter().map(|near| near.missing.concat()).collect::<Vec<_>>()
@@ -146,7 +148,7 @@ mod tests {
         let uuid = "00112233-4455-6677-8899-aabbccddeeff";
         let facts = |serial: &str| Facts { uuid: uuid.into(), serial: serial.into(), ..Facts::default() };
         assert!(facts("a").fit(&selector));
-        let nodes = vec![NamedNode { selector, ..NamedNode::new(NodeName::generate("a", "")) }];
+        let nodes = [NamedNode { selector, ..NamedNode::new(NodeName::generate("a", "")) }].into();
         let spec =
             ClusterSpec { pools: vec![Pool { nodes, ..Pool::new("w", Role::Worker) }], ..ClusterSpec::default() };
         assert_eq!(spec.near_matches(&facts("b"))[0].missing, ["serial=a"]);

@@ -60,6 +60,7 @@ pub mod requirements;
 pub mod restore;
 pub mod schema;
 pub mod selector;
+mod shared_list;
 pub mod unit_log;
 pub mod virtual_ip;
 
@@ -78,6 +79,7 @@ pub use labelling::{Labelling, Relabel};
 pub use names::NodeName;
 pub use requirements::Requirements;
 pub use selector::Selector;
+pub use shared_list::SharedList;
 
 /// The desired state of a cluster. The fields match those of the cluster file.
 // The JSON Schema and spec.proto, with their descriptions, are generated from this type.
@@ -203,7 +205,8 @@ pub struct Pool {
     /// The nodes that are declared by name. A rollout moves a node that has joined another pool of the
     /// same role into this one.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub nodes: Vec<NamedNode>,
+    #[schemars(with = "Vec<NamedNode>")]
+    pub nodes: SharedList<NamedNode>,
     /// Whether a worker that has no disk and no TPM may store its device key in firmware variables.
     /// The device key is the private key that identifies the machine across reboots. Anyone with
     /// root access can copy a key stored this way.
@@ -446,7 +449,7 @@ impl Pool {
             taints: Vec::new(),
             provider_id: None,
             names: String::new(),
-            nodes: Vec::new(),
+            nodes: SharedList::default(),
             firmware_keys: false,
             install: install::Install::default(),
             certificates: Certificates::default(),

@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use zeroize::Zeroizing;
 
 pub use crate::escape::{plain, plain_lines};
-pub use age::{age, age_since, format_timestamp, span, time_left, timestamp};
+pub use age::{about, age, age_since, format_timestamp, span, time_left, timestamp};
 pub(super) use message::{Document, Items, json_line, json_pretty, yaml};
 pub(super) use stderr::StderrHandle;
 pub(super) use table::{CellColour, Table};

@@ -155,12 +155,11 @@ impl<'a> Estimator<'a> {
             return passes.map(|pass| self.rotation_pass(pass)).sum();
         }
         // A later generation completes a change of the encryption keys or of the endpoint.
-        let generation = self.step(TimedStep::Configuration(Stage::ControlPlanes), |_| true);
-        let upgrade = stages(UPGRADE).filter(|stage| *stage != Stage::Etcd);
-        let version: Estimate = upgrade.map(|stage| self.step(TimedStep::Upgrade(stage), |_| true)).sum();
-        let versions = rollout.releases.len().saturating_sub(rollout.at + usize::from(rollout.generations.is_empty()));
-        let count = |runs: usize| u32::try_from(runs).unwrap_or(u32::MAX);
-        generation.times(count(rollout.generations.len().saturating_sub(1))) + version.times(count(versions))
+        let generations = rollout.generations.iter().skip(1).map(|_| TimedStep::Configuration(Stage::ControlPlanes));
+        let versions = rollout.releases.iter().skip(rollout.at + usize::from(rollout.generations.is_empty()));
+        let upgrades =
+            versions.flat_map(|_| stages(UPGRADE).filter(|stage| *stage != Stage::Etcd).map(TimedStep::Upgrade));
+        generations.chain(upgrades).map(|step| self.step(step, |_| true)).sum()
     }
 
     /// Estimates the rest of an operation that drains each of its nodes for `purpose`.

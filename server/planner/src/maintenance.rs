@@ -9,6 +9,7 @@ pub mod dns;
 pub mod holders;
 mod observe;
 pub mod passes;
+mod sample;
 mod scheduler;
 pub mod steps;
 mod sync;
@@ -23,6 +24,7 @@ use muster_state::{
 };
 
 pub use commands::commands;
+pub use sample::{Coverage, plan_covering};
 pub use scheduler::schedule;
 pub use sync::node_sync;
 use sync::{FAST_POLL_INTERVAL_MS, retry_at_ms};
@@ -85,19 +87,7 @@ impl MaintenancePlan<'_> {
 /// maintenance is pending.
 #[must_use]
 pub fn plan<'a>(state: &'a State, cluster: &'a Cluster, now_ms: u64) -> Option<MaintenancePlan<'a>> {
-    if !has_work(state, cluster, now_ms) {
-        return None;
-    }
-    let mut nodes: Vec<&Node> = state.nodes_of(&cluster.id).collect();
-    // The scheduler takes the nodes in order, so it finishes one domain before the next.
-    nodes.sort_by_cached_key(|node| (cluster.domain_of(node), node.placement().map(|place| &place.name)));
-    let view = observe::view_of(state, cluster, &nodes, now_ms);
-    let mut plan = schedule(&view);
-    if let Some(restored) = state.restore_key_check(cluster, now_ms) {
-        plan.key_check = plan.key_check.or_else(|| nodes.iter().position(|node| node.id == restored.id));
-    }
-    sync::time_requests(state, cluster, &mut plan, now_ms);
-    let mut planned = MaintenancePlan { nodes, view, plan, deadlock: Vec::new() };
+    let mut planned = plan_among(state, cluster, state.nodes_of(&cluster.id).collect(), now_ms)?;
     // Reports lag behind moves, so a cycle counts only once nothing has moved for a while.
     if planned.plan.moves.is_empty() && now_ms.saturating_sub(cluster.maintenance.moved_ms) >= SLOW_MS {
         planned.deadlock = holders::Holders::new(state, cluster, &planned, now_ms).deadlock();
@@ -108,8 +98,29 @@ pub fn plan<'a>(state: &'a State, cluster: &'a Cluster, now_ms: u64) -> Option<M
     Some(planned)
 }
 
+/// Plans as if `nodes` were all that may need work, and looks for no deadlock.
+fn plan_among<'a>(
+    state: &'a State,
+    cluster: &'a Cluster,
+    mut nodes: Vec<&'a Node>,
+    now_ms: u64,
+) -> Option<MaintenancePlan<'a>> {
+    if !has_work(state, cluster, &nodes, now_ms) {
+        return None;
+    }
+    // The scheduler takes the nodes in order, so it finishes one domain before the next.
+    nodes.sort_by_cached_key(|node| (cluster.domain_of(node), node.placement().map(|place| &place.name)));
+    let view = observe::view_of(state, cluster, &nodes, now_ms);
+    let mut plan = schedule(&view);
+    if let Some(restored) = state.restore_key_check(cluster, now_ms) {
+        plan.key_check = plan.key_check.or_else(|| nodes.iter().position(|node| node.id == restored.id));
+    }
+    sync::time_requests(state, cluster, &mut plan, now_ms);
+    Some(MaintenancePlan { nodes, view, plan, deadlock: Vec::new() })
+}
+
 /// Checks whether a plan could have any content. It is cheap for an idle cluster.
-fn has_work(state: &State, cluster: &Cluster, now_ms: u64) -> bool {
+fn has_work(state: &State, cluster: &Cluster, nodes: &[&Node], now_ms: u64) -> bool {
     let reboots = cluster.spec.pools.iter().any(|pool| pool.reboot == Reboot::WhenRequired);
     let of_node = |node: &Node| {
         node.maintenance.cycle.is_some()
@@ -121,6 +132,6 @@ fn has_work(state: &State, cluster: &Cluster, now_ms: u64) -> bool {
         || cluster.maintenance.cordon_check.is_some()
         || state.restore_key_check(cluster, now_ms).is_some()
         || state.awaits_power_cut(cluster)
-        || state.open_operations(&cluster.id).any(|operation| !operation.kind.steps().is_empty())
-        || state.nodes_of(&cluster.id).any(of_node)
+        || steps::are_open(state, cluster)
+        || nodes.iter().copied().any(of_node)
 }

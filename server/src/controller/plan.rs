@@ -14,7 +14,7 @@ use crate::{
     maintenance,
 };
 use muster_model::Cause;
-use muster_planner::backoff;
+use muster_planner::{backoff, maintenance::Coverage};
 use muster_state::{
     ClusterId, Command, NodeId, State,
     command::{JobOutcome, RecordDisconnection, Report, RetryNode, Sweep},
@@ -89,8 +89,11 @@ pub(super) fn plan_sweep(state: &State, now_ms: u64) -> Option<PlannedAction> {
 }
 
 /// Returns the actions that are due in one cluster, in order.
-pub(super) fn plan_cluster(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
-    let nodes: Vec<&Node> = view.state.nodes_of(&cluster.id).collect();
+pub(super) fn plan_cluster(view: PlanInput<'_>, cluster: &Cluster, coverage: Coverage) -> Vec<PlannedAction> {
+    let nodes: Vec<&Node> = match coverage {
+        Coverage::All => view.state.nodes_of(&cluster.id).collect(),
+        Coverage::Sample => view.state.active_nodes_of(&cluster.id).collect(),
+    };
     let mut planned: Vec<PlannedAction> = nodes.iter().filter_map(|node| retry(view, node)).collect();
     planned.extend(view.state.control_planes(&cluster.id).filter_map(|node| locks::fail_step_without_lock(view, node)));
     planned.extend(nodes.iter().filter_map(|node| install::plan(view, node)));
@@ -98,7 +101,7 @@ pub(super) fn plan_cluster(view: PlanInput<'_>, cluster: &Cluster) -> Vec<Planne
     planned.extend(init::plan(view, cluster));
     planned.extend(join::controller::plan(view, cluster));
     planned.extend(locks::plan(view, cluster));
-    planned.extend(maintenance::controller::plan(view, cluster));
+    planned.extend(maintenance::controller::plan(view, cluster, coverage));
     planned.extend(crate::restore::controller::plan(view, cluster));
     planned
         .extend(muster_planner::power::plan(view.state, cluster, view.now_ms).into_iter().map(PlannedAction::propose));

@@ -18,7 +18,7 @@ use crate::etcd_backup;
 use crate::{
     context::{OperationError, Server},
     join::mint_token,
-    store::{ClusterQueue, DueClusters, ProposeError, StateStore},
+    store::{ClusterQueue, DueClusters, FullScans, ProposeError, StateStore},
 };
 
 /// The interval at which the planner checks for time-based work, such as retries and expired
@@ -49,9 +49,9 @@ pub async fn run(server: Server) {
 
 async fn run_term(server: Server) {
     let mut queue = ClusterQueue::new(&server.store, TICK);
-    let (mut silent, mut pause) = (BTreeMap::new(), PAUSE_MIN);
+    let (mut silent, mut scans, mut pause) = (BTreeMap::new(), BTreeMap::new(), PAUSE_MIN);
     loop {
-        pause = next_pause(pause, reconcile(&server, queue.take(), &mut silent).await);
+        pause = next_pause(pause, reconcile(&server, queue.take(), &mut silent, &mut scans).await);
         let next = Instant::now() + pause;
         let Ok(()) = queue.wait().await else { return };
         tokio::time::sleep(next.saturating_duration_since(Instant::now()).max(PAUSE_MIN)).await;
@@ -76,7 +76,12 @@ fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) 
 
 /// Plans the `due` clusters and executes the resulting actions. If all are due, the periodic checks,
 /// such as expiry, also run. `silent` tracks when this leader first found each server unresponsive.
-async fn reconcile(server: &Server, due: DueClusters, silent: &mut BTreeMap<u64, Instant>) -> Planning {
+async fn reconcile(
+    server: &Server,
+    due: DueClusters,
+    silent: &mut BTreeMap<u64, Instant>,
+    scans: &mut BTreeMap<ClusterId, FullScans>,
+) -> Planning {
     let live = live_servers(&server.store);
     let (started, now_ms, clock_ms) = (Instant::now(), server.store.now_ms(), server.store.clock_ms());
     let mut planned: Vec<PlannedAction> = Vec::new();
@@ -91,6 +96,7 @@ async fn reconcile(server: &Server, due: DueClusters, silent: &mut BTreeMap<u64,
         if let DueClusters::Only(ids) = due {
             return ids;
         }
+        scans.retain(|id, _| state.clusters.contains_key(id));
         planned.extend(plan_sweep(state, now_ms));
         if !silent.is_empty() {
             let lost = silent.iter().filter(|(_, since)| since.elapsed() >= LOST_AFTER);
@@ -104,8 +110,9 @@ async fn reconcile(server: &Server, due: DueClusters, silent: &mut BTreeMap<u64,
         server.store.read(|state| {
             let Some(cluster) = state.clusters.get(id) else { return };
             let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
-            planned.extend(plan_cluster(PlanInput { state, now_ms, is_attached }, cluster));
-            nodes += state.nodes_of(id).count();
+            let coverage = scans.entry(id.clone()).or_default().next(state.node_count(id));
+            planned.extend(plan_cluster(PlanInput { state, now_ms, is_attached }, cluster, coverage));
+            nodes += state.node_count(id);
         });
     }
     let planning = Planning { took: started.elapsed(), nodes, found_work: !planned.is_empty() };

@@ -34,7 +34,7 @@ pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction>
     if !cluster.initialised || !has_link || !NewWork::Join.may_start(cluster, None) {
         return Vec::new();
     }
-    let waiting = view.state.nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.has_name_conflict());
+    let waiting = view.state.active_nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.has_name_conflict());
     let mut slots = None;
     let mut admit = || {
         let slots = slots.get_or_insert_with(|| free_join_slots(view, cluster));
@@ -60,7 +60,7 @@ fn free_join_slots(view: PlanInput<'_>, cluster: &Cluster) -> usize {
         |node: &&Node| is_limited(node) && node.current_step().is_some_and(|it| it.is_open() && is_recent(it));
     let api_servers = view.state.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).count();
     (JOINS_PER_API_SERVER * api_servers.max(1))
-        .saturating_sub(view.state.nodes_of(&cluster.id).filter(has_slot).count())
+        .saturating_sub(view.state.active_nodes_of(&cluster.id).filter(has_slot).count())
 }
 
 fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAction> {

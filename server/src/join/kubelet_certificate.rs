@@ -38,16 +38,16 @@ pub struct KubeletCertificateParams {
 pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<Bytes, SignError> {
     let keys = server.keys()?;
     let KubeletCertificateParams { node, key, attempt, csr } = params;
-    let (cluster, lifetime) = server.store.read(|state| {
+    let (cluster, ca, lifetime) = server.store.read(|state| {
         let record = state.node(&node)?;
         record.identity.request_of(&key).ok_or_else(|| Refusal::not_found("key", key))?;
         let placement = record.placement().ok_or_else(|| Refusal::not_found("approved node", &node))?;
         let cluster = state.cluster(&placement.cluster)?;
-        Ok::<_, Refusal>((cluster.clone(), lifetime(state, cluster)))
+        let ca = client_identity::ca(cluster).map(ToOwned::to_owned).zip(cluster.keys.get(file::CA_KEY).cloned());
+        Ok::<_, Refusal>((cluster.id.clone(), ca, lifetime(state, cluster)))
     })?;
     let invalid = |error: &dyn std::fmt::Display| SignError::Request(error.to_string());
     let request = CertificateRequest::parse(&csr.0).map_err(|error| invalid(&error))?;
-    let ca = client_identity::ca(&cluster).zip(cluster.keys.get(file::CA_KEY));
     let (ca, sealed) = ca.ok_or_else(|| invalid(&"Muster does not have the key of this cluster's CA"))?;
     let now_ms = server.store.clock_ms();
     let not_after_ms = now_ms.saturating_add(u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
@@ -55,9 +55,9 @@ pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<
     let command = IssueKubeletCertificate { node, attempt, identity_key: key, kubelet_key, not_after_ms, caller };
     let user = format!("{NODE_USER}{}", server.store.propose(command).await?);
     let sign = || {
-        let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
+        let ca_key = Secret::ClusterKey(&cluster, file::CA_KEY).open(&keys.sealer, &sealed)?;
         let terms = ClientTerms { user: &user, group: NODES };
-        anyhow::Ok(issue_for_request((ca, ca_key.as_slice()), &request, terms, now_ms, not_after_ms)?)
+        anyhow::Ok(issue_for_request((&ca, ca_key.as_slice()), &request, terms, now_ms, not_after_ms)?)
     };
     let certificate = sign().map_err(|error| SignError::Request(format!("cannot sign the certificate: {error:#}")))?;
     Ok(Bytes(certificate.to_vec()))

@@ -7,7 +7,7 @@ use muster_kubeadm::{
     token,
     token_secret::{TokenSecret, Usages},
 };
-use muster_state::record::{BootstrapToken, ClusterSpec, Discovery, Purpose, Role};
+use muster_state::record::{BootstrapToken, Discovery, Purpose, Role};
 
 use super::payload::open_token;
 use crate::{clock::to_timestamp, context::Server};
@@ -27,10 +27,10 @@ pub struct TokenObject {
 ///
 /// # Errors
 /// Returns an error if this server has no data keys or the stored token is corrupt.
-pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> anyhow::Result<TokenObject> {
+pub fn render(server: &Server, cluster_name: &str, record: &BootstrapToken) -> anyhow::Result<TokenObject> {
     let token = open_token(server, record)?;
     let (usages, description) = match &record.purpose {
-        Purpose::Node(node) => (node_usages(server, spec, node), format!("Muster: join of node {node}")),
+        Purpose::Node(node) => (node_usages(server, node), format!("Muster: join of node {node}")),
         Purpose::JoinCommand(_) => (Usages::BOTH, "Muster: join-command".to_owned()),
         Purpose::NamedJoinCommand(_, name) => (Usages::BOTH, format!("Muster: join-command for {name}")),
         // File discovery does not use the token, so it gets no signing usage.
@@ -42,7 +42,7 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
     let end_ms = server.store.read(|state| state.wall_ms(record.secret_expiry_ms()));
     let secret = TokenSecret {
         usages,
-        groups: vec![BootstrapGroup::for_cluster_role(&spec.name, token_role(server, record))?],
+        groups: vec![BootstrapGroup::for_cluster_role(cluster_name, token_role(server, record))?],
         expires: Some(to_timestamp(end_ms).context("bootstrap token expiry is out of range")?),
         description: Some(description),
     };
@@ -56,10 +56,10 @@ fn token_role(server: &Server, record: &BootstrapToken) -> Role {
 
 /// Returns the usages of a node's bootstrap token: authentication, plus signing if the node uses
 /// token-based discovery.
-fn node_usages(server: &Server, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
+fn node_usages(server: &Server, node: &muster_state::NodeId) -> Usages {
     let by_token = server.store.read(|state| {
         let placement = state.nodes.get(node)?.placement()?;
-        Some(spec.pool(&placement.pool)?.discovery != Discovery::File)
+        Some(state.clusters.get(&placement.cluster)?.spec.pool(&placement.pool)?.discovery != Discovery::File)
     });
     if by_token == Some(true) { Usages::BOTH } else { Usages::AUTHENTICATION }
 }

@@ -56,7 +56,10 @@ pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &Cluster
             Some((CertsAction::Upload, record)) => upload(&client, server, &record).await?,
             Some((CertsAction::EndWindow, record)) => end_window(server, &record).await?,
             Some((CertsAction::Delete, record)) => delete(&client, server, &record).await?,
-            None => watch.changed_or_elapsed(POLL_INTERVAL).await?,
+            None => {
+                server.store.pause_between_scans(cluster).await;
+                watch.changed_or_elapsed(POLL_INTERVAL).await?;
+            }
         }
     }
 }

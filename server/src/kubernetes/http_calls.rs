@@ -1,6 +1,6 @@
 //! API server requests with timeouts.
 
-use std::{future::Future, time::Duration};
+use std::{borrow::Cow, collections::BTreeSet, future::Future, time::Duration};
 
 use http::{Method, Request, Response};
 use http_body_util::BodyExt as _;
@@ -11,7 +11,7 @@ use kube::{
     core::{ListMeta, ObjectMeta},
 };
 use muster_model::claim::{clip_to, word};
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 use zeroize::Zeroizing;
 
@@ -325,20 +325,75 @@ pub(crate) struct NodeRow {
 /// Lists all Nodes with an uncached read in table format, which is about 1% of the size of the full
 /// objects.
 pub(crate) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, LinkError> {
-    let table = find_as(client, "/api/v1/nodes?includeObject=None", TABLE).await?.unwrap_or_default();
-    let column = |name| items(&table["columnDefinitions"]).iter().position(|column| column["name"] == name);
-    let [Some(name), Some(status), Some(roles), Some(version)] = ["Name", "Status", "Roles", "Version"].map(column)
-    else {
-        return Err(LinkError::failing("the table of Nodes cannot be parsed"));
-    };
-    let has = |cell: &Value, word| text(cell).split(',').any(|it| it == word);
-    let row = |cells: &Value| NodeRow {
-        name: clip_to(text(&cells[name]), muster_state::limits::CLAIM_MAX),
-        ready: has(&cells[status], "Ready"),
-        control_plane: has(&cells[roles], "control-plane"),
-        version: word(text(&cells[version])),
-    };
-    Ok(items(&table["rows"]).iter().map(|it| row(&it["cells"])).collect())
+    list_node_rows(client, Listed::All).await
+}
+
+/// Lists the names of the Nodes that are not Ready, like [`node_rows`].
+pub(crate) async fn not_ready_nodes(client: &Client) -> Result<BTreeSet<String>, LinkError> {
+    Ok(list_node_rows(client, Listed::NotReady).await?.into_iter().map(|row| row.name).collect())
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Listed {
+    All,
+    NotReady,
+}
+
+async fn list_node_rows(client: &Client, listed: Listed) -> Result<Vec<NodeRow>, LinkError> {
+    let request = (Method::GET, "/api/v1/nodes?includeObject=None");
+    let response = exchange(client, request, &[("accept", TABLE)], Vec::new(), REQUEST_TIMEOUT).await?;
+    if ![200, 404].contains(&response.status().as_u16()) {
+        return Err(JsonResponse::from(response).into_error());
+    }
+    let table = serde_json::from_slice::<Table<'_>>(response.body()).ok().filter(|_| response.status() == 200);
+    table
+        .and_then(|table| table.node_rows(listed))
+        .ok_or_else(|| LinkError::failing("the table of Nodes cannot be parsed"))
+}
+
+/// A `meta.k8s.io/v1` Table whose cells are text. Every node sync reads one, so it borrows from the response.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Table<'a> {
+    column_definitions: Vec<Column>,
+    #[serde(borrow)]
+    rows: Option<Vec<Row<'a>>>,
+}
+
+#[derive(Deserialize)]
+struct Column {
+    name: String,
+}
+
+#[derive(Deserialize)]
+struct Row<'a> {
+    #[serde(borrow)]
+    cells: Vec<Option<Cell<'a>>>,
+}
+
+#[derive(Deserialize)]
+struct Cell<'a>(#[serde(borrow)] Cow<'a, str>);
+
+impl Row<'_> {
+    fn cell(&self, at: usize) -> &str {
+        self.cells.get(at).and_then(Option::as_ref).map_or("", |cell| &cell.0)
+    }
+}
+
+impl Table<'_> {
+    fn node_rows(&self, listed: Listed) -> Option<Vec<NodeRow>> {
+        let column = |name| self.column_definitions.iter().position(|column| column.name == name);
+        let (name, status, roles, version) = (column("Name")?, column("Status")?, column("Roles")?, column("Version")?);
+        let has = |cell: &str, word| cell.split(',').any(|it| it == word);
+        let node_row = |row: &Row<'_>| NodeRow {
+            name: clip_to(row.cell(name), muster_state::limits::CLAIM_MAX),
+            ready: has(row.cell(status), "Ready"),
+            control_plane: has(row.cell(roles), "control-plane"),
+            version: word(row.cell(version)),
+        };
+        let is_listed = |row: &&Row<'_>| listed == Listed::All || !has(row.cell(status), "Ready");
+        Some(self.rows.iter().flatten().filter(is_listed).map(node_row).collect())
+    }
 }
 
 /// Returns the elements of a JSON array, or an empty slice for any other value.

@@ -53,6 +53,7 @@ pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &Cluster
         if created + deleted + renewed + signed.len() > 0 {
             continue;
         }
+        server.store.pause_between_scans(cluster).await;
         watch.changed_or_elapsed(unsigned.pause().unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL)).await?;
     }
 }
@@ -185,9 +186,9 @@ fn object(
 ) -> Result<Option<TokenObject>, LinkError> {
     let record = server.store.read(|state| {
         let token = state.bootstrap_tokens.get(id).filter(|token| is_due(token))?;
-        Some((token.clone(), state.clusters.get(cluster)?.spec.clone()))
+        Some((token.clone(), state.clusters.get(cluster)?.spec.name.clone()))
     });
-    let object = record.map(|(record, spec)| token_secret::render(server, &spec, &record)).transpose();
+    let object = record.map(|(record, name)| token_secret::render(server, &name, &record)).transpose();
     object.map_err(|err| LinkError::failing(format!("bootstrap token {id}: {err:#}")))
 }
 

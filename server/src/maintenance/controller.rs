@@ -1,7 +1,7 @@
 //! Proposes the moves of rollouts, drains, reboots, removals and renewals. The planner is in
 //! [`muster_planner::maintenance`].
 
-use muster_planner::maintenance::Wait;
+use muster_planner::maintenance::{Coverage, Wait};
 use muster_state::{
     command::{AdvanceMaintenance, MaintenanceMove},
     record::Cluster,
@@ -9,9 +9,9 @@ use muster_state::{
 
 use crate::controller::plan::{PlanInput, PlannedAction};
 
-pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
+pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster, coverage: Coverage) -> Vec<PlannedAction> {
     let PlanInput { state, now_ms, is_attached, .. } = view;
-    let planned = muster_planner::maintenance::plan(state, cluster, now_ms);
+    let planned = muster_planner::maintenance::plan_covering(state, cluster, coverage, now_ms);
     // The records count an agent as connected for a while after its server has stopped responding.
     let is_deliverable = |command: &AdvanceMaintenance| match &command.next {
         MaintenanceMove::StartJob { node, .. }

@@ -29,9 +29,9 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::context::Server;
 use crate::kubernetes::{error::LinkError, etcd::Observer, http_calls::list, nodes::NodeCache};
+use crate::store::FullScans;
 
-/// The minimum interval between plans. Planning reads every node of the cluster, so one plan covers a
-/// burst of changes.
+/// The minimum interval between plans. One plan thus covers a burst of changes.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// The polling interval outside maintenance, which detects machines that newly need a reboot.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
@@ -47,7 +47,7 @@ pub(crate) async fn reconcile(
     let store = &server.store;
     let (mut watch, mut etcd) = (store.watch_cluster(id), Observer::new(server, id));
     let (mut next_plan, mut reader) = (Instant::now(), drain::NodeReader::new(cache));
-    let mut spreader = dns::Spreader::default();
+    let (mut spreader, mut scans) = (dns::Spreader::default(), FullScans::default());
     loop {
         if Instant::now() >= next_plan {
             let interval = Box::pin(plan::plan_automatically(server, id)).await?;
@@ -56,7 +56,8 @@ pub(crate) async fn reconcile(
         let started_ms = store.now_ms();
         let due = store.read(|state| {
             let cluster = state.clusters.get(id)?;
-            let planned = muster_planner::maintenance::plan(state, cluster, started_ms)?;
+            let coverage = scans.next(state.node_count(id));
+            let planned = muster_planner::maintenance::plan_covering(state, cluster, coverage, started_ms)?;
             let next_poll = Instant::now() + Duration::from_millis(planned.next_poll_in_ms(cluster, started_ms));
             let MaintenancePlan { nodes, plan, .. } = planned;
             // Only a list that began after a restore or a reboot shows its result.

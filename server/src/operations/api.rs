@@ -11,7 +11,7 @@ use muster_state::{
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Request, Response, Status};
 
-use super::{progress, wire::Renderer};
+use super::wire::{Renderer, progress};
 use crate::{
     api::{
         admin::{
@@ -25,6 +25,7 @@ use crate::{
         status::read_status,
     },
     context::{OperationError, Server},
+    store::full_scan_interval,
 };
 
 /// The maximum interval between two messages of a watch. Some waits end without a change of the state.
@@ -63,12 +64,14 @@ pub(crate) async fn watch(
     Ok(stream::start(&server.stopping, move |reader| async move {
         let mut sent = (Operation::default(), Instant::now());
         let cluster = own.store.read(|state| state.operation(number).map(|operation| operation.cluster.clone()));
-        let mut changes = own.store.watch_cluster(&cluster.ok_or_else(|| not_found(&format!("op-{number}")))?);
+        let cluster = cluster.ok_or_else(|| not_found(&format!("op-{number}")))?;
+        let mut changes = own.store.watch_cluster(&cluster);
         let mut since_ms = 0;
         loop {
             let started = Instant::now();
             let now = view_with_stages(&own, number, &mut since_ms)?;
-            let pause = (started.elapsed() * RENDER_PAUSE_FACTOR).max(RENDER_INTERVAL_MIN);
+            let for_size = full_scan_interval(own.store.read(|state| state.node_count(&cluster))).min(HEARTBEAT);
+            let pause = (started.elapsed() * RENDER_PAUSE_FACTOR).max(RENDER_INTERVAL_MIN).max(for_size);
             if now != sent.0 || sent.1.elapsed() >= HEARTBEAT {
                 reader.send_or_cut_off(now.clone()).await?;
                 sent = (now, Instant::now());

@@ -1,5 +1,7 @@
 //! Renders operations for the admin API. Their progress is derived from the features' records.
 
+pub(super) mod progress;
+
 use std::collections::BTreeMap;
 
 use muster_model::ca_rotation::AWAITING_CONFIRMATION;
@@ -101,7 +103,7 @@ impl<'a> Renderer<'a> {
             _ if operation.machines().next().is_some() => self.machines(wire, cluster, operation),
             _ => self.statuses(wire, cluster, operation),
         }
-        wire.progress = super::progress::of(self.state, cluster, operation, self.now_ms);
+        wire.progress = progress::of(self.state, cluster, operation, self.now_ms);
         wire.retries = self.state.operation_retries(operation);
         if let Some(problem) = wire.stopped.take() {
             let done = wire.targets.iter().filter(|target| target.outcome() == WireOutcome::Succeeded).count();
@@ -134,7 +136,7 @@ impl<'a> Renderer<'a> {
         // The failure of any node holds back the requests that are not urgent.
         let is_queued = |it: &Node| it.maintenance.request.as_ref().is_some_and(|it| !it.now && !it.skips_drain);
         let is_held_back = state.pending_nodes(operation).all(is_queued)
-            && state.nodes_of(&cluster.id).any(|it| it.maintenance.failure.is_some());
+            && state.active_nodes_of(&cluster.id).any(|it| it.maintenance.failure.is_some());
         let is_stopped = node.step() == Step::Failed || is_held_back || self.is_deadlocked(cluster, operation);
         if is_stopped && operation.kind != Kind::Uncordon {
             wire.stopped = all.stopped;

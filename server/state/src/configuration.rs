@@ -300,9 +300,19 @@ impl State {
     /// Returns the nodes that run a generation which, according to the records, was never rolled out.
     /// The records then come from a backup, or a copy of a server's data, that is older than the cluster.
     pub fn nodes_ahead<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Node> + use<'a> {
+        self.nodes_of(&cluster.id).filter(Self::is_ahead(cluster))
+    }
+
+    /// Checks whether [`Self::nodes_ahead`] has any node, without reading all nodes.
+    pub fn has_node_ahead(&self, cluster: &Cluster) -> bool {
+        let mut nodes = self.active_nodes_of(&cluster.id).chain(self.steady_sample(&cluster.id, |_| 1));
+        nodes.any(|node| Self::is_ahead(cluster)(&node))
+    }
+
+    fn is_ahead(cluster: &Cluster) -> impl Fn(&&Node) -> bool + use<> {
         let configuration = &cluster.configuration;
         let newest = configuration.pending.first().unwrap_or(&configuration.published).number;
-        self.nodes_of(&cluster.id).filter(move |node| node.reported_generation() > newest && node.locked.is_none())
+        move |node| node.reported_generation() > newest && node.locked.is_none()
     }
 
     /// Returns why no new control plane may begin its join now, if a rollout or the configuration that

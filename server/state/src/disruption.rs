@@ -7,6 +7,7 @@
 //! The policy stores nothing. What is occupied follows from open jobs, maintenance cycles and the
 //! [places](crate::power::record::Place) of absent nodes.
 
+mod batches;
 mod budget;
 pub mod control_planes;
 pub(crate) mod messages;

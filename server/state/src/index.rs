@@ -14,6 +14,10 @@ use crate::{
     record::{ApprovalStatus, BootstrapToken, EnrolmentToken, Node, Role},
 };
 
+/// A cluster's records are found by a scan if they are at least one in this many, and at least [`SCANNED_MIN`].
+const SCANNED_SHARE: usize = 4;
+const SCANNED_MIN: usize = 4;
+
 /// Nodes by key, name, cluster and hardware, and tokens by cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
@@ -57,11 +61,32 @@ impl TokenIndex {
     }
 }
 
+/// Returns the records with these `ids`, which are those among `all` that `is_selected`. A lookup compares a dozen IDs, so
+/// a large share of the records is found faster by reading them all.
+fn select<'a, Id: 'a, T: 'a>(
+    ids: Option<&'a BTreeSet<Id>>,
+    all: impl ExactSizeIterator<Item = &'a T>,
+    is_selected: impl Fn(&T) -> bool,
+    get: impl Fn(&Id) -> Option<&'a T>,
+) -> impl Iterator<Item = &'a T> {
+    let count = ids.map_or(0, BTreeSet::len);
+    let (is_all, is_large) = (count == all.len(), count >= all.len() / SCANNED_SHARE && count >= SCANNED_MIN);
+    let scanned = all.take(if is_large { usize::MAX } else { 0 }).filter(move |record| is_all || is_selected(record));
+    scanned.chain(ids.filter(|_| !is_large).into_iter().flatten().filter_map(get))
+}
+
 /// Lookups that use the index. Each returns its records ordered by ID.
 impl State {
     /// Returns the nodes that belong to a cluster.
     pub fn nodes_of<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
-        self.index.members.get(cluster).into_iter().flatten().filter_map(|id| self.nodes.get(id))
+        let (members, all) = (self.index.members.get(cluster), self.nodes.values());
+        let is_member = move |node: &Node| node.placement().is_some_and(|place| place.cluster == *cluster);
+        select(members, all, is_member, |id| self.nodes.get(id))
+    }
+
+    /// Returns the number of nodes that belong to a cluster, without reading them.
+    pub fn node_count(&self, cluster: &ClusterId) -> usize {
+        self.index.members.get(cluster).map_or(0, BTreeSet::len)
     }
 
     /// Returns the machines that await approval.
@@ -71,7 +96,8 @@ impl State {
 
     /// Returns the bootstrap tokens of a cluster, including those whose Secrets were deleted.
     pub fn bootstrap_tokens_of<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a BootstrapToken> {
-        self.index.bootstrap_tokens.0.get(cluster).into_iter().flatten().filter_map(|id| self.bootstrap_tokens.get(id))
+        let (ids, all) = (self.index.bootstrap_tokens.0.get(cluster), self.bootstrap_tokens.values());
+        select(ids, all, move |token| token.cluster == *cluster, |id| self.bootstrap_tokens.get(id))
     }
 
     /// Returns the enrolment tokens of a cluster, including those that are no longer valid.

@@ -1,5 +1,6 @@
 //! Nodes: their records, phases, connections and health.
 
+mod activity;
 pub mod claims;
 pub(crate) mod commands;
 pub mod control_planes;

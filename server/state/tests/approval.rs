@@ -29,7 +29,7 @@ fn name_suggested_for_a_pending_machine_is_cleared_when_the_spec_no_longer_lists
     for nodes in [vec![NamedNode { selector: corrected, ..NamedNode::new(name("w-listed")) }], Vec::new()] {
         let cluster = &world.state.clusters[&"c1".into()];
         let mut spec = cluster.spec.clone();
-        spec.pools[1].nodes = nodes;
+        spec.pools[1].nodes = nodes.into();
         let update = UpdateCluster::new(cluster.id.clone(), cluster.revision, spec);
         world.done(update);
         assert_eq!(world.state.named_for(world.node(&node)), None);
@@ -55,10 +55,11 @@ fn approval_without_a_name_takes_the_name_from_the_current_cluster_spec() {
     let cluster = &world.state.clusters[&"c1".into()];
     let (id, revision, mut spec) = (cluster.id.clone(), cluster.revision, cluster.spec.clone());
     let of = |serial: &str| Selector { serial: serial.into(), ..Selector::default() };
-    spec.pools[1].nodes = vec![
+    spec.pools[1].nodes = [
         NamedNode { selector: of("rack-8"), ..NamedNode::new(name("w-listed")) },
         NamedNode { selector: of("rack-7"), ..NamedNode::new(name("w-corrected")) },
-    ];
+    ]
+    .into();
     world.done(UpdateCluster::new(id, revision, spec));
     world.done(world.approval(&node));
     assert_eq!(world.node(&node).placement().map(|place| &place.name), Some(&name("w-corrected")));
@@ -72,7 +73,7 @@ fn name_is_suggested_for_a_pending_machine_when_a_new_cluster_lists_its_serial_n
     let node = world.done(machine).node;
     let mut later = world::create("c2");
     let selector = Selector { serial: "rack-9".into(), ..Selector::default() };
-    later.spec.pools[1].nodes = vec![NamedNode { selector, ..NamedNode::new(name("w-nine")) }];
+    later.spec.pools[1].nodes = [NamedNode { selector, ..NamedNode::new(name("w-nine")) }].into();
     world.done(later);
     assert_eq!(world.state.named_for(world.node(&node)), Some(&name("w-nine")));
 }
@@ -169,7 +170,7 @@ fn replacement_machine_inherits_pool_and_name_unless_the_spec_changed() {
 
     // The spec now assigns another name to this hardware, which takes precedence.
     let mut spec = world::spec("c1");
-    spec.pools[2].nodes = vec![NamedNode { selector: by_serial(1), ..NamedNode::new(name("w9")) }];
+    spec.pools[2].nodes = [NamedNode { selector: by_serial(1), ..NamedNode::new(name("w9")) }].into();
     world.done(UpdateCluster::new("c1".into(), 1, spec));
     let node = world.done(Enrol { facts: facts(1), ..enrol(3, None) }).node;
     world.done(ApproveNode { replace: true, ..world.approval(&node) });

@@ -187,7 +187,7 @@ fn enrolment_token_of_a_node_is_revoked_when_that_node_is_removed_from_the_spec(
     let mut world = World::new();
     let named = |node: &str| {
         let mut spec = world::spec("c1");
-        spec.pools[0].nodes = vec![NamedNode::new(name(node))];
+        spec.pools[0].nodes = [NamedNode::new(name(node))].into();
         spec
     };
     world.done(UpdateCluster::new("c1".into(), 1, named("n2")));
@@ -233,7 +233,7 @@ fn applying_a_spec_creates_no_token_for_a_node_that_is_enrolled_or_already_has_o
 fn invalid_node_token_rejects_the_whole_spec_update() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
-    spec.pools[0].nodes = vec![NamedNode::new(name("n1"))];
+    spec.pools[0].nodes = [NamedNode::new(name("n1"))].into();
     let before = world.state.clone();
     let twice = NodeTokens {
         tokens: [node_tokens("a", &["n1"]).tokens, node_tokens("b", &["n1"]).tokens].concat(),

@@ -18,6 +18,7 @@ mod reboots;
 mod recovery;
 mod removal;
 mod restored_records;
+mod sampling;
 mod tasks;
 mod tolerance;
 mod update_checks;

@@ -97,6 +97,7 @@ step_rotation() {
   BACKGROUND+=($!)
   measure rotation muster cluster rotate-ca lab --yes --timeout 20m
   kill "${BACKGROUND[-1]}"
+  record_estimate rotation muster cluster rotate-ca lab --yes
 }
 restore() { muster cluster restore lab --snapshot "$1" --yes --timeout 15m && wait_until_ready 10m; } # SNAPSHOT
 step_restore() {

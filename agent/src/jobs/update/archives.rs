@@ -111,12 +111,13 @@ impl Upgrade<'_> {
         if imported == Err(JobResult::Stopped) {
             return Err(JobResult::Stopped);
         }
+        // The flush covers the whole file system, and would otherwise write the archive to disk too.
+        self.host.remove(&path).map_err(write_failure(&path))?;
         self.kubeadm.image_pulls().await.flush().await.map_err(write_failure("the imported images"))?;
         Installed::update(self.host, |installed| {
             installed.unflushed.clear();
             installed.archives.extend((imported == Ok(true)).then(|| (archive.sha256.clone(), names)));
         })?;
-        self.host.remove(&path).map_err(write_failure(&path))?;
         let describe = |why| format!("{} was not imported: {why}", archive.name);
         imported.map(drop).map_err(|outcome| map_failure_message(outcome, describe))
     }

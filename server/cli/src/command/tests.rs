@@ -104,7 +104,7 @@ fn mk_status() -> Status {
 
 fn mk_spec(name: &str) -> ClusterSpec {
     let node = |name: &str| NamedNode::new(NodeName::parse(name).unwrap());
-    let workers = Pool { nodes: vec![node("n1"), node("n2")], ..Pool::new("w", Role::Worker) };
+    let workers = Pool { nodes: [node("n1"), node("n2")].into(), ..Pool::new("w", Role::Worker) };
     let pools = vec![Pool::new("cp", Role::ControlPlane), workers];
     ClusterSpec { name: name.into(), pools, ..ClusterSpec::default() }
 }

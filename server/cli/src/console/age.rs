@@ -3,6 +3,16 @@
 use jiff::Timestamp;
 pub use muster_health::show::span;
 
+/// Formats an estimated duration. The longer it is, the more it is rounded up.
+pub fn about(seconds: u32) -> String {
+    let unit = match seconds {
+        0..=60 => 1,
+        61..=300 => 10,
+        _ => 60,
+    };
+    span(u64::from(seconds).next_multiple_of(unit))
+}
+
 /// Placeholder for an unknown time.
 const UNKNOWN: &str = "<unknown>";
 

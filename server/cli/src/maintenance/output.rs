@@ -6,22 +6,12 @@ use muster_model::Role;
 use muster_proto::admin::v1::{Cluster, Node, Rollout, RolloutPlan};
 use muster_proto::fix_sentence;
 
-use crate::console::{format_timestamp, plain, plain_lines, span};
+use crate::console::{about, format_timestamp, plain, plain_lines};
 use crate::show;
 use crate::show::{Fields, is_upgrade, running_rollout};
 
 /// Minimum number of control plane nodes that keep the API available while one of them is down.
 const HIGHLY_AVAILABLE_MIN: u32 = 3;
-
-/// Formats an estimated duration. The longer it is, the more it is rounded up.
-pub fn about(seconds: u32) -> String {
-    let unit = match seconds {
-        0..=60 => 1,
-        61..=300 => 10,
-        _ => 60,
-    };
-    span(u64::from(seconds).next_multiple_of(unit))
-}
 
 /// Describes what a plan's duration rests on, and the maintenance windows that it needs.
 pub fn estimate_notes(plan: &RolloutPlan) -> Vec<String> {

@@ -3,8 +3,7 @@
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Operation, operation::Outcome};
 
-use crate::console::{CellColour, Table, age, format_timestamp};
-use crate::maintenance::output::about;
+use crate::console::{CellColour, Table, about, age, format_timestamp};
 use crate::show::listing::Item;
 use crate::show::{Columns, Fields};
 

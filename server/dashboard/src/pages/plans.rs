@@ -8,9 +8,9 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use muster_cli::client::{Session, request_id};
-use muster_cli::console::{plain, plain_lines};
+use muster_cli::console::{about, plain, plain_lines};
 use muster_cli::exit::{Exit, Failure};
-use muster_cli::maintenance::output::{about, api_outage, estimate_notes};
+use muster_cli::maintenance::output::{api_outage, estimate_notes};
 use muster_cli::maintenance::{node, rollout};
 use muster_cli::show;
 use muster_proto::admin::v1::{

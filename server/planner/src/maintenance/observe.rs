@@ -24,7 +24,7 @@ use muster_state::{
 use super::{
     Activity, Agent, Etcd, Exemption, Health, NodeView, PoolView, Recovery, RolloutView, UpdateResult, View, dns,
     passes::{CA_ROTATION, CONFIGURATION, UPGRADE},
-    steps::Steps,
+    steps::{self, Steps},
     tasks,
 };
 use crate::removal;
@@ -64,7 +64,9 @@ pub(super) fn view_of(state: &State, cluster: &Cluster, nodes: &[&Node], now_ms:
     let mut machines: Vec<NodeView> =
         nodes.iter().map(|node| node_view(state, cluster, node, needs(node), now_ms)).collect();
     let steps = Steps::new(state, cluster, now_ms);
-    add_steps(&steps, nodes, &mut machines);
+    if steps::are_open(state, cluster) {
+        add_steps(&steps, nodes, &mut machines);
+    }
     for at in 1..nodes.len() {
         let is_next = cluster.domain_of(nodes[at]) != cluster.domain_of(nodes[at - 1]);
         machines[at].domain = machines[at - 1].domain + usize::from(is_next);
@@ -122,7 +124,7 @@ fn rollout_view(state: &State, cluster: &Cluster, machines: &[NodeView]) -> Opti
         has_unready_addon: record.gate.addons.is_some(),
         has_node_ahead: match rollout.rotation {
             Some(_) => state.why_keys_are_stale(cluster).is_some(),
-            None => state.nodes_ahead(cluster).next().is_some(),
+            None => state.has_node_ahead(cluster),
         },
         etcd: match cluster.etcd_verdict() {
             None => Etcd::Unknown,

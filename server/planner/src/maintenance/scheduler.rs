@@ -8,7 +8,7 @@
 //! - No drain starts and no control plane restarts until the cluster gate holds.
 //! - No kubelet restarts without a drain until the DNS gate holds.
 
-mod rollout;
+pub(super) mod rollout;
 
 use std::collections::BTreeSet;
 

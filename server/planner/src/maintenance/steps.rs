@@ -19,6 +19,11 @@ use muster_state::{
 use super::canary::{Canaries, CanaryGroup, Membership, Trial};
 use super::{Agent, DnsView, Task, TaskOrigin, dns};
 
+/// Checks whether the cluster has an open operation that takes its targets through steps.
+pub(super) fn are_open(state: &State, cluster: &Cluster) -> bool {
+    state.open_operations(&cluster.id).any(|operation| !operation.kind.steps().is_empty())
+}
+
 /// The order in which nodes are asked to be the canary. The least goes first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {

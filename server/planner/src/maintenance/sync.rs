@@ -48,7 +48,7 @@ pub(super) fn retry_at_ms(record: &ClusterMaintenance) -> u64 {
 /// Adds the requests to the cluster that cycles need, and drops those of `plan` that are not due yet.
 pub(super) fn time_requests(state: &State, cluster: &Cluster, plan: &mut Plan, now_ms: u64) {
     let record = &cluster.maintenance;
-    let has_due_node = state.nodes_of(&cluster.id).any(|node| awaits_sync(state, cluster, node, now_ms));
+    let has_due_node = state.active_nodes_of(&cluster.id).any(|node| awaits_sync(state, cluster, node, now_ms));
     let needs_node_list = has_due_node || state.awaits_power_cut(cluster) || record.cordon_check.is_some();
     plan.sync |= needs_node_list && NewWork::NodeSync.may_start(cluster, None);
 
@@ -93,7 +93,7 @@ fn is_in_sync(state: &State, cluster: &Cluster, node: &Node, now_ms: u64) -> boo
 /// waiting first.
 #[must_use]
 pub fn node_sync(state: &State, cluster: &Cluster, now_ms: u64) -> Drain {
-    let cycles = state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.cycle.as_ref()?)));
+    let cycles = state.active_nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.cycle.as_ref()?)));
     let mut due: Vec<(&Node, &Cycle)> = cycles.filter(|(node, _)| is_in_sync(state, cluster, node, now_ms)).collect();
     due.sort_by_key(|(_, cycle)| cycle.sync_ms.max(cycle.step_ms));
     let at = |step| due.iter().filter(move |(_, cycle)| cycle.step == step).take(limits::SYNC_NODES_MAX);

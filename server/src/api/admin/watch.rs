@@ -30,7 +30,7 @@ use super::{
 use crate::servers::raft_group;
 use crate::{
     context::{OperationError, Server},
-    store::Revision,
+    store::{Revision, full_scan_interval},
 };
 use scope::{Group, Scope};
 
@@ -82,8 +82,16 @@ async fn feed(scope: Scope, revision: Option<Revision>, reader: StreamSender<Wat
     };
     let group = watch::Sender::new(if shows_servers { group_status().await } else { (server.store.status(), false) });
     let known_absent = revision.map(|_| BTreeSet::new());
-    let feed =
-        Feed { scope, reader, revision, sent: BTreeMap::new(), known_absent, next_scan: BTreeMap::new(), synced: None };
+    let feed = Feed {
+        scope,
+        reader,
+        revision,
+        sent: BTreeMap::new(),
+        known_absent,
+        next_scan: BTreeMap::new(),
+        synced: None,
+        pause: Duration::ZERO,
+    };
     // Poll concurrently with the rounds, so that an unresponsive leader does not delay them.
     let poll_group = async {
         loop {
@@ -115,6 +123,8 @@ struct Feed {
     /// When the `Synced` message was last sent to the client, or `None` if a change has been sent
     /// since.
     synced: Option<Instant>,
+    /// The time between the last round and the next. It grows with the clusters that the round has rendered.
+    pause: Duration,
 }
 
 impl Feed {
@@ -128,7 +138,7 @@ impl Feed {
             // Sleep after subscribing, so that an entry which the subscription missed has time to
             // reach the journal.
             if !self.next_scan.is_empty() {
-                sleep(ROUND_INTERVAL_MIN).await;
+                sleep(self.pause.max(ROUND_INTERVAL_MIN)).await;
             }
             let group = group.borrow().clone();
             self.round(&group).await?;
@@ -148,14 +158,19 @@ impl Feed {
         for changes in entries.unwrap_or_default() {
             named.extend(changes.iter().flat_map(|change| self.scope.affected_by(change)));
         }
-        for key in named {
-            Box::pin(self.sync_object(key, group, &mut digests)).await?;
+        let clusters = named.iter().filter(|(kind, _)| *kind == Kind::Cluster);
+        let largest =
+            self.scope.server.store.read(|state| clusters.map(|(_, id)| state.node_count(&id.as_str().into())).max());
+        self.pause = full_scan_interval(largest.unwrap_or(0));
+        for key in &named {
+            Box::pin(self.sync_object(key.clone(), group, &mut digests)).await?;
         }
         for kind in self.scope.kinds.clone() {
             let started = Instant::now();
             if self.next_scan.get(&kind).is_none_or(|until| *until <= started) {
-                for id in self.scope.ids(kind, group, is_reset) {
-                    Box::pin(self.sync_object((kind, id), group, &mut digests)).await?;
+                let keys = self.scope.ids(kind, group, is_reset).into_iter().map(|id| (kind, id));
+                for key in keys.filter(|key| !named.contains(key)) {
+                    Box::pin(self.sync_object(key, group, &mut digests)).await?;
                 }
                 // The first scan sends everything, so its duration depends on the client and is
                 // ignored.

@@ -193,6 +193,10 @@ impl World {
 
 /// Returns all actions that are due, in order.
 pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
-    let of_clusters = view.state.clusters.values().flat_map(|cluster| plan_cluster(view, cluster));
+    let of_clusters = view
+        .state
+        .clusters
+        .values()
+        .flat_map(|cluster| plan_cluster(view, cluster, muster_planner::maintenance::Coverage::All));
     plan_sweep(view.state, view.now_ms).into_iter().chain(of_clusters).collect()
 }

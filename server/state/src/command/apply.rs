@@ -31,6 +31,7 @@ impl State {
         };
         self.requested.clear();
         self.notify_virtual_ip_peers();
+        self.nodes.index_changes();
         Applied { reply, changes: self.take_changes() }
     }
 
@@ -125,6 +126,7 @@ impl State {
         self.track_drain_suspensions();
         self.track_stopwatches();
         self.settle_operations(None, self.last_operation);
+        self.nodes.index_changes();
         self.changes.clear();
         self.requested.clear();
         reply

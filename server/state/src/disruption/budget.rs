@@ -1,6 +1,8 @@
 //! Counts the unavailable nodes of each pool against its `maxUnavailable`, and finds the maintenance
 //! domain that is in use.
 
+use std::collections::BTreeSet;
+
 use super::{Blocker, Disruption, Override, Rule, avoids_mutual_waits};
 use crate::{
     NodeName, State,
@@ -204,23 +206,44 @@ impl State {
         cluster.places().filter(|(name, _)| self.node_named(&cluster.id, name).is_none())
     }
 
+    /// Returns the steady nodes that the cluster's record lists as unavailable, or with a place. All other steady nodes
+    /// are [`Availability::Available`].
+    pub fn listed_steady_nodes<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Node> {
+        let placed = cluster.places().map(|(name, _)| name);
+        let names: BTreeSet<&NodeName> = cluster.maintenance.unavailable.iter().chain(placed).collect();
+        names.into_iter().filter_map(|name| self.node_named(&cluster.id, name)).filter(|node| node.is_steady())
+    }
+
     /// Returns the usage of each of the cluster's pools, in the order of its spec.
     pub fn pool_usage(&self, cluster: &Cluster) -> Vec<PoolUsage> {
         let mut pools = vec![(PoolUsage::default(), 0); cluster.spec.pools.len()];
+        let position = |name: &str| cluster.spec.pools.iter().position(|pool| pool.name == name);
+        let listed: Vec<&Node> = self.listed_steady_nodes(cluster).collect();
+        let mut available = vec![0; pools.len()];
+        for (pool, steady) in self.steady_counts(&cluster.id) {
+            available.get_mut(position(pool).unwrap_or_default()).into_iter().for_each(|count| *count += steady);
+        }
+        for place in listed.iter().filter_map(|node| node.placement()) {
+            available.get_mut(position(&place.pool).unwrap_or_default()).into_iter().for_each(|count| *count -= 1);
+        }
+        for ((usage, size), available) in pools.iter_mut().zip(available) {
+            usage.schedulable = u32::try_from(available).unwrap_or(u32::MAX);
+            *size = usage.schedulable;
+        }
         let mut count = |pool: usize, availability: Availability| {
             if let Some((usage, size)) = pools.get_mut(pool) {
                 usage.add(availability);
                 *size += 1;
             }
         };
-        for node in self.nodes_of(&cluster.id) {
+        for node in self.active_nodes_of(&cluster.id).chain(listed) {
             let availability = cluster.availability(node);
             if node.has_joined() || availability.is_down() {
                 count(cluster.pool_index(node), availability);
             }
         }
         for (_, place) in self.vacant_places(cluster) {
-            if let Some(pool) = cluster.spec.pools.iter().position(|pool| pool.name == place.pool) {
+            if let Some(pool) = position(&place.pool) {
                 count(pool, Availability::InMaintenance);
             }
         }
@@ -290,7 +313,8 @@ impl State {
     pub(super) fn other_busy_domain(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = Some(cluster.domain_of(node)).filter(|domain| *domain != Domain::Cluster)?;
         let is_busy = |it: &&Node| cluster.domain_of(it) != own && self.holds_domain(cluster, it);
-        let of_node = self.nodes_of(&cluster.id).find(is_busy).map(|it| (it.label(), cluster.domain_of(it)));
+        let candidates = self.active_nodes_of(&cluster.id).chain(self.listed_steady_nodes(cluster));
+        let of_node = candidates.filter(is_busy).min_by_key(|it| &it.id).map(|it| (it.label(), cluster.domain_of(it)));
         let of_place = || {
             let (name, domain) = self.vacant_domains(cluster).find(|(_, domain)| *domain != own)?;
             Some((name.to_string(), domain))

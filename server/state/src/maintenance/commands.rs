@@ -12,6 +12,7 @@ pub(crate) mod record_automatic_plan;
 pub(crate) mod record_key_check;
 pub(crate) mod reports;
 pub(crate) mod start_rollout;
+mod timings;
 
 use muster_model::{
     claim,

@@ -45,11 +45,10 @@ impl Cluster {
     /// Checks whether maintenance of `node` may start while kube-proxy or CoreDNS is not ready. It
     /// may if the node has no Pods left to evict, or if the add-on's failing Pod is on this node.
     pub fn ignores_addons(&self, node: &Node) -> bool {
-        let name = node.label();
         let dns = self.health.conditions.get(&DnsReady);
         node.maintenance.cycle.is_some()
-            || dns.is_some_and(|it| !it.status.is_healthy() && it.nodes.contains(name.as_str()))
-            || self.maintenance.gate.addons.as_ref().is_some_and(|problem| problem.node == name)
+            || dns.is_some_and(|it| !it.status.is_healthy() && it.nodes.contains(node.label().as_str()))
+            || self.maintenance.gate.addons.as_ref().is_some_and(|problem| problem.node == node.label())
     }
 }
 

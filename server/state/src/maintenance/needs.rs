@@ -209,7 +209,8 @@ impl State {
     /// Returns how many more workers of `pool` the running rollout may leave behind.
     pub fn failure_tolerance(&self, cluster: &Cluster, pool: &Pool) -> u32 {
         let Some(rollout) = cluster.maintenance.running().filter(|_| pool.max_failed > 0) else { return 0 };
-        let of_pool = self.nodes_of(&cluster.id).filter(|it| it.placement().is_some_and(|it| it.pool == pool.name));
+        let of_pool =
+            self.active_nodes_of(&cluster.id).filter(|it| it.placement().is_some_and(|it| it.pool == pool.name));
         of_pool.filter(|node| node.is_left_behind(rollout)).fold(pool.max_failed, |left, _| left.saturating_sub(1))
     }
 
@@ -249,7 +250,7 @@ impl State {
     pub fn has_failed_rollout(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.running().is_some_and(|rollout| {
             matches!(rollout.publication, Publication::Failed(_))
-                || self.nodes_of(&cluster.id).any(|node| node.maintenance.failure.is_some())
+                || self.active_nodes_of(&cluster.id).any(|node| node.maintenance.failure.is_some())
         })
     }
 
@@ -261,7 +262,7 @@ impl State {
             cluster.generation_of(node) < rollout.last_generation
                 || !(rollout.releases.is_empty() || node.runs_at_least(VersionNumbers::of(rollout.to())))
         };
-        let skipped = self.nodes_of(&cluster.id).filter(|node| node.maintenance.skipped_in == rollout.number);
+        let skipped = self.active_nodes_of(&cluster.id).filter(|node| node.maintenance.skipped_in == rollout.number);
         let why =
             |node: &Node| node.maintenance.tolerated_failure.clone().or_else(|| is_outdated(node).then(msg::skipped));
         skipped.filter_map(|node| Some((node, why(node)?))).collect()

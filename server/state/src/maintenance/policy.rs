@@ -98,7 +98,7 @@ impl State {
 
     /// Checks whether a drain is making progress, so that no control plane should be restarted now.
     pub fn is_evicting(&self, cluster: &Cluster, now_ms: u64) -> bool {
-        self.nodes_of(&cluster.id).any(|node| {
+        self.active_nodes_of(&cluster.id).any(|node| {
             self.may_evict(cluster, node, now_ms)
                 && node.maintenance.cycle.as_ref().is_some_and(|it| !it.is_slow(now_ms))
         })

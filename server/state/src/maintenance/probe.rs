@@ -98,7 +98,7 @@ impl Node {
 impl State {
     /// Returns the probe Pods that must exist in the cluster now.
     pub fn probe_pods(&self, cluster: &Cluster) -> Vec<ProbePod> {
-        self.nodes_of(&cluster.id)
+        self.active_nodes_of(&cluster.id)
             .filter(|_| NewWork::NodeSync.may_start(cluster, None))
             .filter_map(Node::probe_pod)
             .collect()

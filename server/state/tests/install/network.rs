@@ -12,7 +12,7 @@ fn with_network(world: &World, name: &str, address: &str) -> UpdateCluster {
     let mut spec: ClusterSpec = cluster.spec.clone();
     spec.pools[1].host.network = json!({ "ethernets": { "eth0": { "addresses": ["{address}/24"] } } });
     spec.pools[1].host.packages = vec!["jq".into()];
-    spec.pools[1].nodes = vec![NamedNode { address: address.into(), ..NamedNode::new(world::name(name)) }];
+    spec.pools[1].nodes = [NamedNode { address: address.into(), ..NamedNode::new(world::name(name)) }].into();
     let (number, settings) = (cluster.configuration.desired().number + 1, Settings::from_spec(&spec, |_| 0));
     let generation = Generation { number, settings, files: None, encryption_keys: None, started: false };
     UpdateCluster { generations: vec![generation], ..UpdateCluster::new("c1".into(), cluster.revision, spec) }

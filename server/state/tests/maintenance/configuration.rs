@@ -53,7 +53,7 @@ impl Fleet {
     fn list_in_last_pool(&self, machine: Option<u8>) -> UpdateCluster {
         let entry = |machine| NamedNode::new(self.world.node(&id(machine)).placement().unwrap().name.clone());
         let mut spec = self.cluster().spec.clone();
-        spec.pools.last_mut().unwrap().nodes = Vec::from_iter(machine.map(entry));
+        spec.pools.last_mut().unwrap().nodes = machine.map(entry).into_iter().collect();
         UpdateCluster { rollout: Some(upgrade(&[])), ..UpdateCluster::new("c1".into(), self.cluster().revision, spec) }
     }
 

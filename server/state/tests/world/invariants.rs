@@ -273,8 +273,27 @@ fn check_indexes(state: &State) {
     for id in state.clusters.keys() {
         let nodes = state.nodes.values().filter(|node| node.placement().is_some_and(|place| place.cluster == *id));
         assert!(state.nodes_of(id).map(|node| &node.id).eq(nodes.map(|node| &node.id)));
+        assert!(state.active_nodes_of(id).eq(state.nodes_of(id).filter(|node| !node.is_steady())));
+        let steady: BTreeSet<&NodeId> = state.steady_sample(id, |_| usize::MAX).map(|node| &node.id).collect();
+        assert!(steady.into_iter().eq(state.nodes_of(id).filter(|node| node.is_steady()).map(|node| &node.id)));
+        check_pool_usage(state, &state.clusters[id]);
         assert!(state.bootstrap_tokens_of(id).eq(state.bootstrap_tokens.values().filter(|it| it.cluster == *id)));
         assert!(state.enrolment_tokens_of(id).eq(state.enrolment_tokens.values().filter(|it| it.cluster == *id)));
+    }
+}
+
+/// Compares the usage of each pool with a count of all nodes.
+fn check_pool_usage(state: &State, cluster: &muster_state::record::Cluster) {
+    use muster_state::disruption::{Availability, PoolUsage};
+    for (at, (usage, pool)) in state.pool_usage(cluster).into_iter().zip(&cluster.spec.pools).enumerate() {
+        let nodes = state.nodes_of(&cluster.id).filter(|node| cluster.pool_index(node) == at);
+        let present = nodes.filter(|node| node.has_joined() || cluster.availability(node).is_down());
+        let vacant = state.vacant_places(cluster).filter(|(_, place)| place.pool == pool.name);
+        let all: Vec<Availability> =
+            present.map(|node| cluster.availability(node)).chain(vacant.map(|_| Availability::InMaintenance)).collect();
+        let mut counted = PoolUsage { budget: pool.budget(u32::try_from(all.len()).unwrap()), ..PoolUsage::default() };
+        all.into_iter().for_each(|node| counted.add(node));
+        assert_eq!(usage, counted, "pool {}", pool.name);
     }
 }
 

@@ -17,7 +17,7 @@ use crate::maintenance::{
 
 /// The number of batches of `maxUnavailable` workers that a pool prepares ahead of its drains. With 2,
 /// a download can take longer than a maintenance cycle without delaying the rollout.
-const BATCHES_AHEAD: u32 = 2;
+pub(in crate::maintenance) const BATCHES_AHEAD: u32 = 2;
 
 /// What a rollout does after the users' requests have been planned.
 #[derive(PartialEq)]

@@ -3,7 +3,7 @@
 //! An open watch can lag or stall without an error. It therefore replaces a list only for a short time
 //! after a list has shown it to be current.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use kube::{Client, core::PartialObjectMeta};
 use muster_model::claim::clip_to;
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::cordon;
 use crate::kubernetes::{
     error::LinkError,
-    http_calls::{METADATA, list_as, node_rows, or_empty},
+    http_calls::{METADATA, list_as, not_ready_nodes, or_empty},
     nodes::{NodeCache, UnavailableNodes},
 };
 
@@ -58,8 +58,7 @@ impl<'a> NodeReader<'a> {
 async fn list(api: &Client) -> Result<UnavailableNodes, LinkError> {
     let cordoned: Vec<PartialObjectMeta> =
         list_as(api, "/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
-    let rows = node_rows(api).await?;
-    let not_ready: BTreeSet<String> = rows.into_iter().filter(|row| !row.ready).map(|row| row.name).collect();
+    let not_ready = not_ready_nodes(api).await?;
     let entry =
         |node: &PartialObjectMeta| (clip_to(or_empty(&node.metadata.name), CLAIM_MAX), cordon::owner(&node.metadata));
     Ok(UnavailableNodes { not_ready, cordoned: cordoned.iter().map(entry).collect() })

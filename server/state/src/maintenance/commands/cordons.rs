@@ -22,7 +22,8 @@ impl State {
     pub fn cordons_pending_since(&self, cluster: &Cluster) -> Option<u64> {
         let is_pending =
             |cycle: &&Cycle| cycle.step == Step::Uncordoning || (cycle.step == Step::Draining && cycle.sync_ms == 0);
-        let cycles = self.nodes_of(&cluster.id).filter_map(|node| node.maintenance.cycle.as_ref()).filter(is_pending);
+        let cycles =
+            self.active_nodes_of(&cluster.id).filter_map(|node| node.maintenance.cycle.as_ref()).filter(is_pending);
         cycles.map(|cycle| cycle.step_ms).chain(cluster.maintenance.cordon_check.map(|check| check.since_ms)).max()
     }
 

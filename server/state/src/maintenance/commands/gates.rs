@@ -81,7 +81,7 @@ impl State {
     /// Makes the health checks due that have waited for the controller manager and the scheduler to
     /// renew their Leases.
     fn resume_verifications(&mut self, cluster: &ClusterId) {
-        let waiting = self.nodes_of(cluster).filter(|node| node.maintenance.cycle.is_some());
+        let waiting = self.active_nodes_of(cluster).filter(|node| node.maintenance.cycle.is_some());
         for id in waiting.map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
             let cycle = self.nodes.get_mut(&id).and_then(|node| node.maintenance.cycle.as_mut());
             if let Some(cycle) = cycle.filter(|cycle| cycle.step == Step::Verifying) {
@@ -109,7 +109,7 @@ impl State {
                 }
             }
         }
-        let toggled = clusters.into_iter().flat_map(|id| self.nodes_of(id)).chain(workers).filter_map(|node| {
+        let toggled = clusters.into_iter().flat_map(|id| self.active_nodes_of(id)).chain(workers).filter_map(|node| {
             let cycle = node.maintenance.cycle.as_ref().filter(|cycle| cycle.step == Step::Draining)?;
             let is_suspended = !self.may_evict(self.clusters.get(&node.placement()?.cluster)?, node, self.now_ms);
             (is_suspended != cycle.suspended_ms.is_some()).then(|| node.id.clone())

@@ -53,32 +53,52 @@ fn count_rollout_steps(state: &State, cluster: &Cluster, rollout: &Rollout) -> (
         let needed = needs(node);
         done += STAGES.iter().filter(|(job, _)| node.has_done(rollout, *job) && !needed.contains(*job)).count();
         left += STAGES.iter().filter(|(job, _)| needed.contains(*job)).count();
+        let has_one_job = cluster.keeps_signers() && needed.contains(JobKind::UpdateControlPlanePki);
+        left -= usize::from(has_one_job && needed.contains(JobKind::UpdateKubeletPki));
     }
     (done, done + left)
 }
 
 /// Returns the stages of a rollout that nodes have finished at or after `since_ms`, oldest first.
-pub(super) fn finished_stages(state: &State, operation: &Operation, since_ms: u64) -> Vec<FinishedStage> {
+pub(crate) fn finished_stages(state: &State, operation: &Operation, since_ms: u64) -> Vec<FinishedStage> {
+    if !is_rollout(operation) {
+        return Vec::new();
+    }
     let until_ms = if operation.is_open() { u64::MAX } else { operation.ended_ms };
-    let mut finished: Vec<(&Node, Stage, u64, u64)> = Vec::new();
-    for node in state.nodes_of(&operation.cluster).take_while(|_| is_rollout(operation)) {
+    let mut finished = Vec::new();
+    for node in state.nodes_of(&operation.cluster) {
         let of_job = |job: &Job| {
             let (_, stage) = STAGES.iter().find(|(kind, _)| *kind == job.kind && job.state == JobState::Done)?;
+            let finish = Finish { node, stage: *stage, began_ms: job.created_ms, ended_ms: job.finished_ms };
             // A drained node has finished only once its health gates pass.
-            (job.kind != JobKind::UpdateKubelet).then_some((node, *stage, job.created_ms, job.finished_ms))
+            (job.kind != JobKind::UpdateKubelet).then_some(finish)
         };
         let cycle = node.maintenance.last.iter().filter(|cycle| cycle.purpose == Purpose::Update);
-        let of_cycle = cycle.map(|cycle| (node, Stage::Kubelets, cycle.began_ms, cycle.sync_ms));
-        finished.extend(node.jobs.iter().filter_map(of_job).chain(of_cycle).filter(|(_, _, began_ms, ended_ms)| {
-            *began_ms >= operation.created_ms && (since_ms..=until_ms).contains(ended_ms)
-        }));
+        let of_cycle =
+            cycle.map(|it| Finish { node, stage: Stage::Kubelets, began_ms: it.began_ms, ended_ms: it.sync_ms });
+        let is_new =
+            |it: &Finish<'_>| it.began_ms >= operation.created_ms && (since_ms..=until_ms).contains(&it.ended_ms);
+        finished.extend(node.jobs.iter().filter_map(of_job).chain(of_cycle).filter(is_new));
     }
-    finished.sort_by_key(|(.., ended_ms)| *ended_ms);
-    let render = |(node, stage, began_ms, ended_ms): (&Node, Stage, u64, u64)| FinishedStage {
-        node_name: node.label(),
-        stage: stage.to_string(),
-        finished: timestamp(ended_ms),
-        seconds: u32::try_from(ended_ms.saturating_sub(began_ms).div_ceil(1000)).unwrap_or(u32::MAX),
-    };
-    finished.into_iter().map(render).collect()
+    finished.sort_by_key(|finish| finish.ended_ms);
+    finished.iter().map(Finish::render).collect()
+}
+
+/// One node's work in one stage. Times are in Unix milliseconds.
+struct Finish<'a> {
+    node: &'a Node,
+    stage: Stage,
+    began_ms: u64,
+    ended_ms: u64,
+}
+
+impl Finish<'_> {
+    fn render(&self) -> FinishedStage {
+        FinishedStage {
+            node_name: self.node.label(),
+            stage: self.stage.to_string(),
+            finished: timestamp(self.ended_ms),
+            seconds: u32::try_from(self.ended_ms.saturating_sub(self.began_ms).div_ceil(1000)).unwrap_or(u32::MAX),
+        }
+    }
 }
