@@ -154,7 +154,8 @@ class User:
         if "--powered-off" in words and all(map(self.lab.root, NODES)):
             lost = {it.lane for it in self.world.spans if it.text == LOST_DISK and it.start > self.world.round_started}
             # Without --with, a replacement asks for a fingerprint.
-            return "remove" in words and bool(lost & set(words)) and age > 3 * PATIENCE
+            named = set(words[-1].split(",")) if "restore" in words else set(words) if "remove" in words else set()
+            return bool(lost & named) and age > 3 * PATIENCE
         if words[1:3] == ["cluster", "restore"] and self.world.ledger.restored is None and self.world.has_kubernetes:
             return sum(accepts(it, 2379) for it in CONTROL_PLANES) < 2 and age > LONG_PATIENCE
         return age > LONG_PATIENCE or not LAST_RESORTS & set(words[1:3])

@@ -2,7 +2,7 @@
 //! `if it is gone for good`.
 
 use muster_model::{Role, claim};
-use muster_proto::admin::v1::{Cluster, Node};
+use muster_proto::admin::v1::{Cluster, Node, cluster_restore::Stage};
 use muster_proto::{Fix, fix};
 
 use super::FleetView;
@@ -11,6 +11,10 @@ use crate::show::cluster_name;
 
 /// Returns the step that removes this node, and for a control plane also the one that replaces it.
 pub(super) fn removal_of(known: &FleetView<'_>, node: &Node, when: &str) -> Fix {
+    // A running restore refuses both, and its own problem shows how to continue without the node.
+    if node.role == Role::ControlPlane.word() && is_being_restored(known, &node.cluster) {
+        return Fix::new();
+    }
     let name = argument(known, node);
     let option = if node.connected || node.attempt == 0 { "" } else { " --powered-off" };
     let mut steps = fix!["{when}" => "muster node remove {name}{option}"];
@@ -18,6 +22,12 @@ pub(super) fn removal_of(known: &FleetView<'_>, node: &Node, when: &str) -> Fix 
         steps.extend(fix!["or with a new machine" => "muster node replace {name}{option}"]);
     }
     steps
+}
+
+fn is_being_restored(known: &FleetView<'_>, name: &str) -> bool {
+    let cluster = known.clusters.iter().find(|cluster| cluster_name(cluster) == name);
+    let restore = cluster.and_then(|cluster| cluster.restore.as_ref());
+    restore.is_some_and(|restore| matches!(restore.stage(), Stage::Prepare | Stage::Stop | Stage::Start))
 }
 
 /// Returns the steps that remove the control plane whose etcd member is called `name`.

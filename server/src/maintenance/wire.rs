@@ -26,6 +26,7 @@ use muster_state::{
 use super::rollout_plan::format_names;
 use crate::api::wire::time::timestamp;
 use crate::context::OperationError;
+use crate::restore;
 
 /// The maximum number of reasons shown for why a cluster's maintenance is waiting.
 /// `LISTED_NAMES_MAX` limits the node names in each reason.
@@ -60,7 +61,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
     let machines = maintenance_plan.as_ref().map_or(&[][..], |maintenance_plan| &maintenance_plan.view.nodes);
     let mut rendered = ClusterMaintenance {
         paused: record.paused,
-        safety_pauses: safety_pauses(state, cluster),
+        safety_pauses: safety_pauses(state, cluster, now_ms),
         rollout: record.rollout.as_ref().map(|it| upgrade(it, machines)),
         key_removal: state.control_planes(&cluster.id).find_map(|node| key_removal(state, node)).unwrap_or_default(),
         cordoned: count(machines, |machine| machine.step().is_some_and(|step| step != Step::Verifying)),
@@ -150,11 +151,16 @@ pub fn configuration(state: &State, cluster: &Cluster) -> ClusterConfiguration {
     }
 }
 
-fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
-    let render = |reason: &PauseReason| SafetyPause {
-        reason: reason.to_string(),
-        message: format!("{}; {}", reason.cause(), reason.effect()),
-        fix: end_of_pause(state, cluster, *reason),
+fn safety_pauses(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<SafetyPause> {
+    let render = |reason: &PauseReason| {
+        let restore = (*reason == PauseReason::Restoring).then(|| restore::wire::status(state, cluster, now_ms));
+        let (cause, fix) = match restore.flatten().filter(|restore| restore.blocked) {
+            Some(blocked) => {
+                (format!("its restore has stopped: {}", blocked.message), restore::wire::remedy(state, cluster))
+            }
+            None => (reason.cause().to_string(), end_of_pause(state, cluster, *reason)),
+        };
+        SafetyPause { reason: reason.to_string(), message: format!("{cause}; {}", reason.effect()), fix }
     };
     // Show only this reason. The others suggest a resume, which would also allow `kubeadm init`.
     let rendered = if cluster.is_paused_for(PauseReason::MayExist) { 1 } else { usize::MAX };

@@ -196,8 +196,7 @@ impl<'a> Renderer<'a> {
         let Some(status) = restore::wire::status(self.state, cluster, self.now_ms) else { return };
         wire.stage = status.stage().as_str_name().to_lowercase();
         if status.blocked {
-            let name = &cluster.spec.name;
-            let fix = fix!["fix the problem, then" => "muster cluster restore {name}"];
+            let fix = restore::wire::remedy(self.state, cluster);
             (wire.stopped, wire.transient) = (Some(stopped(status.message.clone(), fix)), true);
         }
         wire.waits.extend(Some(status.message).filter(|message| !message.is_empty()));

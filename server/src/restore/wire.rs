@@ -2,6 +2,7 @@
 
 use muster_proto::admin::v1::{ClusterRestore, RestorePlan, cluster_restore::Stage};
 use muster_proto::admin::v1::{Problem, problem::Kind};
+use muster_proto::{Fix, fix};
 use muster_state::{
     State,
     record::{Cluster, Node, RestoreStage, Snapshot},
@@ -38,6 +39,22 @@ pub(crate) fn status(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Cl
         message,
         blocked,
     })
+}
+
+/// Returns the steps that let a blocked restore continue.
+pub(crate) fn remedy(state: &State, cluster: &Cluster) -> Fix {
+    let name = &cluster.spec.name;
+    let mut steps = fix!["fix the problem, then" => "muster cluster restore {name}"];
+    let unreachable = state.unreachable_control_planes(cluster);
+    let unconfirmed = unreachable.iter().filter(|it| !state.is_fenced(cluster, it));
+    let names = unconfirmed.map(ToString::to_string).collect::<Vec<String>>().join(",");
+    if !names.is_empty() {
+        steps.extend(fix![
+            "or, to continue without machines that are off or have lost their disks"
+                => "muster cluster restore {name} --powered-off {names}"
+        ]);
+    }
+    steps
 }
 
 /// Renders the plan of the restore in `cluster`. `state` is the state after the restore has begun.

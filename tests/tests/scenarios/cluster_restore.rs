@@ -195,3 +195,24 @@ fn status_names_a_worker_that_a_restore_leaves_cordoned_and_the_work_that_waits_
     ensure!(!fleet.muster(&["status"])?.stdout.contains("w1"));
     Ok(())
 }
+
+#[test]
+#[ignore = "e2e: slow"]
+fn status_prints_the_command_that_continues_a_restore_without_a_lost_control_plane() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let mut machines = formed(&server)?;
+    machines[1].report_fault(&server, "StopFails")?;
+    ensure!(refusal(&server, &["--snapshot", "1"])?.contains("the restore has stopped"));
+    machines[1].kill()?;
+
+    let command = "muster cluster restore prod --powered-off cp2";
+    let status = eventually("the status shows the way out", LONG_TIMEOUT, || {
+        let status = server.muster(&["status"]).map_err(|error| format!("{error:#}"))?.stdout;
+        if status.contains(command) && status.contains("cp2 is disconnected") { Ok(status) } else { Err(status) }
+    })?;
+    ensure!(status.contains("its restore has stopped"), "{status}");
+    ensure!(!status.contains("node remove") && !status.contains("node replace"), "both are refused: {status}");
+    server.done(&[&RESTORE[..], &["--powered-off", "cp2", "--timeout", "3m"]].concat())?;
+    assert_eq!(server.nodes()?.len(), 1);
+    Ok(())
+}
