@@ -44,17 +44,21 @@ prepare_tools() {
   fi
 }
 
+require_node() {
+  node --eval 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null || die "these tests need Node.js 26 or later, with npm"
+}
+
 prepare_browser() {
   install_packages chromium chromium-driver
   [ ! -e target/browser/package/axe.min.js ] || return 0
-  command -v npm >/dev/null || install_packages npm
+  require_node
   mkdir -p target/browser
-  (cd target/browser && npm pack --silent axe-core@4.14.1 && tar xzf axe-core-*.tgz)
+  (cd target/browser && npm pack --silent axe-core@4.14.2 && tar xzf axe-core-*.tgz)
 }
 
 prepare_oidc() {
-  command -v npm >/dev/null || install_packages npm
-  [ -e target/oidc/node_modules/oidc-provider ] || npm install --silent --ignore-scripts --prefix target/oidc oidc-provider@9.16.1
+  require_node
+  [ -e target/oidc/node_modules/oidc-provider ] || npm install --silent --ignore-scripts --prefix target/oidc oidc-provider@9.17.0
 }
 
 prepare_minisign() { install_packages binutils minisign; }
@@ -106,7 +110,7 @@ prepare_release() (
     else
       command -v micromamba >/dev/null || die "Rust cannot build for aarch64; run: rustup target add aarch64-unknown-linux-gnu"
       micromamba create --yes --quiet --no-deps --prefix "$PWD/target/release-rust" --channel conda-forge \
-        rust{,-std-{x86_64,aarch64}-unknown-linux-gnu}=1.94.0
+        rust{,-std-{x86_64,aarch64}-unknown-linux-gnu}=1.100.1
     fi
   fi
   # These keys are kept, because new ones would rebuild the agents. There are two, as during a rotation.

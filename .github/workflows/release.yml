@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
-      image: rust:1.94.0-bookworm
+      image: rust:1.100.1-bookworm
       # mmdebstrap mounts /proc and /dev in the OS image.
       options: --privileged
     steps:
@@ -85,7 +85,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: rust:1.94.0-bookworm
+      image: rust:1.100.1-bookworm
       # The aarch64 test creates namespaces.
       options: --privileged
     steps:

@@ -22,7 +22,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container: &debian
-      image: rust:1.94.0-bookworm
+      image: rust:1.100.1-bookworm
       # The lab creates namespaces, cgroups and loop devices.
       options: --privileged --cgroupns host --volume /dev:/dev
     steps:
@@ -67,6 +67,9 @@ jobs:
       - *checkout
       - *trust
       - *micromamba
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: tests/run "$SHARD"
         env:
           SHARD: ${{ matrix.shard }}

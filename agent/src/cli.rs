@@ -275,7 +275,7 @@ pub fn main(build: Build) -> ExitCode {
     // A blocked read of standard input must not keep the process from exiting.
     runtime.shutdown_timeout(Duration::from_secs(1));
     if let Some(message) = changed.filter(|_| code != ExitCode::SUCCESS) {
-        exit_with_message(2, &message);
+        print_error(&message);
     }
     code
 }
@@ -340,8 +340,12 @@ fn print(text: &str) {
 
 /// Prints a final message to standard error and returns `code` as the exit code.
 fn exit_with_message(code: u8, message: &str) -> ExitCode {
-    let _ignored = writeln!(std::io::stderr(), "muster-agent: {message}");
+    print_error(message);
     ExitCode::from(code)
+}
+
+fn print_error(message: &str) {
+    let _ignored = writeln!(std::io::stderr(), "muster-agent: {message}");
 }
 
 fn exit_with_error(error: &Error) -> ExitCode {

@@ -57,12 +57,11 @@ fn build() -> Result<Binaries> {
     Ok(Binaries { muster: find("muster")?, agent: find("muster-agent")? })
 }
 
-/// Returns the Cargo profile of the running test, derived from its path `target/<profile
-/// directory>/deps`.
+/// Returns the Cargo profile of the running test, derived from its path `target/PROFILE/build/PACKAGE/HASH/out`.
 fn profile() -> Result<String> {
     let exe = std::env::current_exe()?;
-    let directories = exe.ancestors().skip(1).filter_map(Path::file_name).map(|name| name.to_string_lossy());
-    let directory = directories.into_iter().find(|name| name != "deps").context("no target directory")?;
+    let directories = exe.ancestors().filter_map(Path::file_name).map(|name| name.to_string_lossy());
+    let directory = directories.skip_while(|name| name != "build").nth(1).context("no target directory")?;
     Ok(if directory == "debug" { "dev".to_owned() } else { directory.into_owned() })
 }
 

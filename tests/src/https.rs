@@ -31,7 +31,7 @@ impl WebCa {
     pub fn new() -> Result<Self> {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        Ok(Self { params, key: KeyPair::generate()? })
+        Ok(Self { params, key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)? })
     }
 
     /// Returns the CA certificate in PEM format.
@@ -47,7 +47,7 @@ impl WebCa {
     /// # Errors
     /// Fails if signing fails or a file cannot be written.
     pub fn certify(&self, name: &str, certificate: &Path, key: &Path) -> Result<()> {
-        let leaf_key = KeyPair::generate()?;
+        let leaf_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let leaf = CertificateParams::new([name.to_owned()])?;
         let leaf = leaf.signed_by(&leaf_key, &Issuer::from_params(&self.params, &self.key))?;
         fs::write(certificate, leaf.pem())?;

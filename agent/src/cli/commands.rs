@@ -129,7 +129,10 @@ pub(super) async fn preflight(dirs: &DirectoryArgs, output: OutputFormat) -> Exi
     let executor = interactive_executor(dirs);
     let report = executor.preflight(progress, None).await;
     if output == OutputFormat::Json {
-        print_json(&report);
+        let code = print_json(&report);
+        if code != ExitCode::SUCCESS {
+            return code;
+        }
     } else {
         print_rows(&report.clone().displayed().rows());
     }

@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn pin_of_a_certificate_is_the_hash_of_its_public_key() {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let certificate = rcgen::CertificateParams::new(vec!["a".to_owned()]).unwrap().self_signed(&key).unwrap();
         let spki = rcgen::PublicKeyData::subject_public_key_info(&key);
         assert_eq!(Pin::of_certificate(certificate.der()).unwrap(), Pin::from_spki(&spki));
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn trailing_bytes_after_certificate_are_rejected() {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let certificate = rcgen::CertificateParams::new(vec!["a".to_owned()]).unwrap().self_signed(&key).unwrap();
         let mut der = certificate.der().to_vec();
         der.push(0);

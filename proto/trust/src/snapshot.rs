@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn digest_of_a_pem_file_depends_only_on_the_set_of_public_keys_in_it() {
-        let [one, other] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
+        let [one, other] = [(); 2].map(|()| rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
         let certificate =
             |name: &str, key| rcgen::CertificateParams::new([name.to_owned()]).unwrap().self_signed(key).unwrap().pem();
         let digest = |parts: &[String]| public_keys_digest(parts.concat().as_bytes());

@@ -40,7 +40,7 @@ pub(crate) fn mk_params(name: &str, hours: i64) -> CertificateParams {
 pub(crate) fn mk_root(name: &str) -> CertificateAuthority {
     let mut params = mk_params(name, 1000);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
-    CertificateAuthority::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    CertificateAuthority::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap()
 }
 
 pub(crate) fn usages(role: Role) -> Vec<ExtendedKeyUsagePurpose> {
@@ -54,7 +54,8 @@ pub(crate) fn mk_intermediate(root: &CertificateAuthority, role: Role, hours: i6
     let mut params = mk_params(&format!("{role} intermediate"), hours);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.extended_key_usages = usages(role);
-    CertificateAuthority::signed_by(params, KeyPair::generate().unwrap(), root).unwrap()
+    CertificateAuthority::signed_by(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), root)
+        .unwrap()
 }
 
 /// Returns valid leaf parameters for `id`, which a test can then modify.
@@ -75,7 +76,7 @@ pub(crate) struct Leaf {
 }
 
 pub(crate) fn mk_leaf(params: &CertificateParams, issuer: &CertificateAuthority) -> Leaf {
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let der = params.signed_by(&key, issuer).unwrap().der().clone();
     Leaf { der, key }
 }

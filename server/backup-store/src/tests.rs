@@ -15,7 +15,7 @@ struct Fixture {
 }
 
 fn mk_key() -> Vec<u8> {
-    KeyPair::generate().unwrap().serialize_der()
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_der()
 }
 
 impl Fixture {

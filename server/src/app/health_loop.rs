@@ -118,7 +118,7 @@ pub(super) async fn run(stage: Stage, reporter: HealthReporter) {
 pub(super) async fn sample_fleet(stage: Stage, sessions: Sessions) {
     let (mut sampler, mut tick) = (FleetSampler::default(), interval(CHECK_INTERVAL));
     let mut facts = FactSampler::default();
-    for look in 0_usize.. {
+    for look in 0..=usize::MAX {
         tick.tick().await;
         let store = stage.0.borrow().store.clone();
         if let Some(store) = store {

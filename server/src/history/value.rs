@@ -11,13 +11,13 @@ use serde::{Serialize, de::DeserializeOwned};
 /// Serialises and compresses records.
 pub(super) fn render<T: Serialize>(records: &[T]) -> Vec<u8> {
     // Cannot fail: records are also serialised in snapshots.
-    lz4_flex::compress_prepend_size(&serde_json::to_vec(records).unwrap_or_default())
+    lz4_flex::block::compress_prepend_size(&serde_json::to_vec(records).unwrap_or_default())
 }
 
 /// Decodes the records in `value`, or returns an empty list if it is malformed. sled has already
 /// verified its checksum.
 pub(super) fn parse<T: DeserializeOwned>(value: &[u8]) -> Vec<T> {
-    serde_json::from_slice(&lz4_flex::decompress_size_prepended(value).unwrap_or_default()).unwrap_or_default()
+    serde_json::from_slice(&lz4_flex::block::decompress_size_prepended(value).unwrap_or_default()).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use k8s_openapi::{
         core::v1::Node,
     },
     apimachinery::pkg::apis::meta::v1::Time,
+    jiff::Timestamp,
 };
 use kube::{Api, Client, ResourceExt as _, api::PostParams};
 use muster_state::{
@@ -31,7 +32,7 @@ use super::{
     watcher::{Event, LISTED_MAX, Watcher, too_many_objects},
 };
 use crate::{
-    clock::{now_ms, to_timestamp},
+    clock::now_ms,
     store::{ProposeError, StateStore},
 };
 
@@ -267,7 +268,7 @@ async fn write_verdict(
     verdict: &str,
     why: &str,
 ) -> Result<(), LinkError> {
-    let now = Time(to_timestamp(now_ms() / 1000 * 1000).unwrap_or_default());
+    let now = Time(Timestamp::from_second((now_ms() / 1000).cast_signed()).unwrap_or_default());
     let condition = CertificateSigningRequestCondition {
         type_: verdict.to_owned(),
         status: "True".to_owned(),

@@ -4,8 +4,9 @@ use std::{borrow::Cow, collections::BTreeSet, future::Future, time::Duration};
 
 use http::{Method, Request, Response};
 use http_body_util::BodyExt as _;
-use jiff::Timestamp;
+
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
+use k8s_openapi::jiff::Timestamp;
 use kube::{
     Client,
     core::{ListMeta, ObjectMeta},

@@ -36,7 +36,8 @@ fn accept(token: &str, keys: &[Value]) -> Result<u64, Rejection> {
 
 #[test]
 fn token_is_accepted_only_with_the_expected_claims_and_for_at_most_an_hour() {
-    let (key, audience) = (KeyPair::generate().unwrap(), || Err(Rejection::WrongAudience("us".into())));
+    let (key, audience) =
+        (KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), || Err(Rejection::WrongAudience("us".into())));
     for (changes, outcome) in [
         (json!({}), Ok(360)),
         (json!({ "exp": NOW * 2 }), Ok(3660)),
@@ -59,7 +60,7 @@ fn token_is_accepted_only_with_the_expected_claims_and_for_at_most_an_hour() {
 
 #[test]
 fn only_an_asymmetric_key_of_the_issuer_verifies_a_token() {
-    let [own, other] = [(); 2].map(|()| KeyPair::generate().unwrap());
+    let [own, other] = [(); 2].map(|()| KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     let keys = [json!({ "kty": "future" }), json!(7), jwk(&own)];
     let mut header = Header::new(Algorithm::ES256);
     header.jwk = serde_json::from_value(jwk(&other)).unwrap();

@@ -63,7 +63,7 @@ pub async fn inject(group: Arc<Group>, number: u64, fault: Fault) {
             let votes = group.wanted().contains(&id);
             group.change_desired_voters(Some(id), None);
             tokio::time::sleep(lasts).await;
-            group.change_desired_voters(None, Some(id).filter(|_| votes));
+            group.change_desired_voters(None, votes.then_some(id));
         }
     }
     group.journal.note(format_args!("fault {number} ends"));

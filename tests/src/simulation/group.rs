@@ -177,7 +177,7 @@ impl Group {
     pub fn replace_desired_voter(&self, removed: ServerId, added: ServerId) {
         let votes = self.wanted().contains(&removed);
         self.inner().leaving.insert(removed);
-        self.change_desired_voters(Some(removed), Some(added).filter(|_| votes));
+        self.change_desired_voters(Some(removed), votes.then_some(added));
     }
 
     /// Returns the IDs of the desired voters.

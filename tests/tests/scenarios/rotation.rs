@@ -68,10 +68,10 @@ fn rotating_the_data_key_reencrypts_all_secrets_and_deletes_the_old_key() -> Res
         Ok(())
     })?;
     // Operations that need secrets still work after every server has restarted.
-    for number in 0..3 {
-        fleet.servers[number].stop()?;
-        fleet.servers[number].start()?;
-        fleet.servers[number].wait_ready()?;
+    for server in &mut fleet.servers {
+        server.stop()?;
+        server.start()?;
+        server.wait_ready()?;
     }
     fleet.run_ok(&["join-command", "--cluster", "prod"])?;
     let events = fleet.servers[0].events()?;

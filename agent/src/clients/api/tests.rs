@@ -21,7 +21,7 @@ type Ca = CertifiedIssuer<'static, KeyPair>;
 fn new_ca() -> Ca {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    Ca::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    Ca::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap()
 }
 
 async fn respond(request: hyper::Request<Incoming>) -> Result<hyper::Response<Full<Bytes>>, Infallible> {
@@ -61,7 +61,7 @@ async fn serve(ca: &Ca) -> u16 {
     let mut roots = RootCertStore::empty();
     roots.add(ca.der().clone()).unwrap();
     let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), muster_trust::provider()).build().unwrap();
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let certificate = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().signed_by(&key, ca).unwrap();
     let builder = ServerConfig::builder_with_provider(muster_trust::provider()).with_safe_default_protocol_versions();
     let builder = builder.unwrap().with_client_cert_verifier(verifier);
@@ -96,7 +96,8 @@ fn write_kubeconfig(host: &RealHost, path: &str, port: u16, ca: &Ca, user: &Valu
 #[tokio::test]
 async fn agent_reads_and_annotates_its_own_node_with_the_kubelet_credentials() {
     const PEM: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
-    let (root, ca, key) = (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate().unwrap());
+    let (root, ca, key) =
+        (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     let (host, port) = (RealHost::new(root.path().to_owned(), "", String::new()), serve(&ca).await);
     let certificate = CertificateParams::default().signed_by(&key, &ca).unwrap();
     host.write_atomic(PEM, 0o600, (certificate.pem() + &key.serialize_pem()).as_bytes()).unwrap();

@@ -27,7 +27,7 @@ fn mk_certificate(life_ms: u64) -> String {
     let mut params = rcgen::CertificateParams::default();
     params.not_before = rcgen::date_time_ymd(2001, 1, 1) - Duration::from_millis(BACKDATED_MS);
     params.not_after = rcgen::date_time_ymd(2001, 1, 1) + Duration::from_millis(life_ms);
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     params.self_signed(&key).unwrap().pem() + &key.serialize_pem()
 }
 

@@ -82,7 +82,7 @@ impl Etcd {
         let host = RealHost::new(root.path().to_owned(), "", String::new());
         let reserved = [[(); 3]; 2].map(|all| all.map(|()| ReservedPort::new().unwrap()));
         let ports = reserved.each_ref().map(|all| all.each_ref().map(ReservedPort::number));
-        let [ca_key, key] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
+        let [ca_key, key] = [(); 2].map(|()| rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
         let mut ca = rcgen::CertificateParams::default();
         ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         ca.distinguished_name.push(rcgen::DnType::CommonName, "etcd-ca");

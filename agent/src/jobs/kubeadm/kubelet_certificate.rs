@@ -270,7 +270,8 @@ impl Kubeadm {
             phase: None,
         };
         let signer = reporter.signer().ok_or_else(|| failure(Cause::Interrupted, &"no server is connected"))?;
-        let key = KeyPair::generate().map_err(|error| failure(Cause::Unknown, &error))?;
+        let key =
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|error| failure(Cause::Unknown, &error))?;
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
         let request = params.serialize_request(&key).map_err(|error| failure(Cause::Unknown, &error))?;

@@ -133,7 +133,7 @@ impl Checks<'_> {
 
     fn host_settings(&mut self) {
         let record = HostRecord::load(self.host);
-        let settings = Some(&record.applied.settings).filter(|_| !record.is_unfinished);
+        let settings = (!record.is_unfinished).then_some(&record.applied.settings);
         let seen =
             settings.and_then(|it| running::lost_at_boot(self.host, it).or_else(|| running::missing_proxy(self.host)));
         if let Some(seen) = seen {

@@ -24,7 +24,9 @@ impl Pki {
     pub(crate) fn new() -> Self {
         let mut params = mk_params("fleet root");
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
-        let root = CertificateAuthority::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let root =
+            CertificateAuthority::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+                .unwrap();
         Self {
             server: mk_intermediate(&root, Role::Server),
             node: mk_intermediate(&root, Role::Node),
@@ -46,7 +48,7 @@ impl Pki {
     }
 
     pub(crate) fn server(&self, id: &str, votes: bool) -> TlsIdentity {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = mk_leaf_params(Role::Server, id);
         if votes {
             params.distinguished_name.push(DnType::OrganizationName, VOTERS);
@@ -102,7 +104,8 @@ fn mk_intermediate(root: &CertificateAuthority, role: Role) -> CertificateAuthor
     let mut params = mk_params(&format!("{role} intermediate"));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.extended_key_usages = usages(role);
-    CertificateAuthority::signed_by(params, KeyPair::generate().unwrap(), root).unwrap()
+    CertificateAuthority::signed_by(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), root)
+        .unwrap()
 }
 
 fn mk_leaf_params(role: Role, id: &str) -> CertificateParams {

@@ -189,7 +189,7 @@ async fn backup_verification_distinguishes_corrupt_truncated_forged_and_unrelate
     damaged[1000] ^= 1;
     says(&damaged, "damaged").await;
     let (key, state) = (BackupKey::from_key_file(&fixture.path("key")).unwrap(), mk_snapshot(1));
-    let root_key = rcgen::KeyPair::generate().unwrap().serialize_der().into();
+    let root_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_der().into();
     says(&backup_bytes(key.recipient().unwrap(), ArchiveInput { root_key, ..archive_input(&state) }, &[]), "forged")
         .await;
     says(b"PK\x03\x04 something else", "not a Muster backup").await;

@@ -41,7 +41,7 @@ impl Since {
     /// Parses a duration, date or time. A value without an offset is in UTC, like all times that
     /// Muster prints.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let in_utc = || Some(text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp());
+        let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
         match text.parse().ok().or_else(in_utc) {
             Some(at) => Ok(Self::At(at)),
             None => duration(text)

@@ -223,8 +223,11 @@ impl Model {
         let outcome = match if fails { Err("an injected fault".to_owned()) } else { self.execute(at, &job) } {
             Ok(()) => JobOutcome::Succeeded {
                 members: matches!(job.kind, JobKind::Init | JobKind::JoinEtcd).then(|| self.world.etcd.clone()),
-                observation: Some(Observation { found: true, ready: true, ..Observation::default() })
-                    .filter(|_| job.kind == JobKind::WaitReady),
+                observation: (job.kind == JobKind::WaitReady).then(|| Observation {
+                    found: true,
+                    ready: true,
+                    ..Observation::default()
+                }),
                 summary: String::new(),
                 kept_static_pods: matches!(job.kind, JobKind::UpdateKubeletPki | JobKind::RestartKubelet),
                 // Every other machine needs a reboot.

@@ -9,7 +9,7 @@ use super::stream::CHUNK_BYTES;
 use super::{Archive, ArchiveInput, Head, Recipient};
 use crate::seal::DataKey;
 
-static ROOT_KEY: LazyLock<KeyPair> = LazyLock::new(|| KeyPair::generate().unwrap());
+static ROOT_KEY: LazyLock<KeyPair> = LazyLock::new(|| KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
 static DATA_KEY: LazyLock<DataKey> = LazyLock::new(|| DataKey::from_bytes(1, &[7; 32]).unwrap());
 
 /// The creation time of test backups, in milliseconds since the Unix epoch.

@@ -89,7 +89,7 @@ fn reencrypted_backup_opens_only_with_the_new_passphrase() {
 #[test]
 fn backup_signed_by_another_key_is_rejected() {
     let (key, state) = (BackupKey::generate(), mk_snapshot(1));
-    let root_key = rcgen::KeyPair::generate().unwrap().serialize_der().into();
+    let root_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_der().into();
     let forged = backup_bytes(key.recipient().unwrap(), ArchiveInput { root_key, ..archive_input(&state) }, &[]);
     BackupFile::open(Cursor::new(forged.clone()), &key, ExpectedSigner::Any).expect("it is well-formed");
     assert!(matches!(open(&forged, &key), Err(BackupError::UnknownSigner { .. })));

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use http::Method;
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use kube::Client;
 use muster_model::claim::word;
 use serde_json::{Value, json};

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Event, Pod, PodCondition};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::Client;
 use muster_model::{
     claim::word,

@@ -218,7 +218,7 @@ pub(crate) fn tls(pki: &ClusterPki) -> ServerConfig {
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
     let ca = CertificateDer::from_pem_slice(text(file::CA_CRT).as_bytes()).unwrap();
     let issuer = Issuer::from_ca_cert_der(&ca, KeyPair::from_pem(text(file::CA_KEY)).unwrap()).unwrap();
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let mut params =
         rcgen::CertificateParams::new(["k8s.site.example", "kubernetes.default.svc"].map(str::to_owned)).unwrap();
     params.distinguished_name.push(DnType::CommonName, "kube-apiserver");

@@ -367,7 +367,7 @@ pub(super) fn pkcs10(common_name: &str, organization: &str) -> String {
 }
 
 pub(super) fn request(params: &rcgen::CertificateParams) -> String {
-    params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap()
+    params.serialize_request(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap().pem().unwrap()
 }
 
 /// Returns a CSR object with the requester fields that the API server sets for `token`.

@@ -123,7 +123,7 @@ pub struct ClusterGate {
 impl ClusterMaintenance {
     /// Returns how far the publication is, once the running rollout has reached that stage.
     pub fn publication(&self) -> Option<&Publication> {
-        Some(&self.running()?.publication).filter(|_| self.stage() == Some(Stage::Publish))
+        (self.stage() == Some(Stage::Publish)).then_some(&self.running()?.publication)
     }
 
     /// Returns the running rollout, if any.

@@ -289,7 +289,7 @@ impl StartRemoval {
     /// Describes the nodes, and the confirmations that the user gave, for the audit log.
     pub(crate) fn describe(&self, state: &State) -> Message {
         let name = |id: &NodeId| state.nodes.get(id).map_or_else(|| id.to_string(), Node::label);
-        let off = Some(Message::list(self.powered_off.iter().map(name))).filter(|_| !self.powered_off.is_empty());
+        let off = (!self.powered_off.is_empty()).then(|| Message::list(self.powered_off.iter().map(name)));
         let with = self.replacement.as_ref().map(|it| msg::replaced_with(&it.node, &it.key));
         msg::removal_of(&Message::list(self.nodes.iter().map(name)), &off.map(|it| msg::confirmed_off(&it)), &with)
     }

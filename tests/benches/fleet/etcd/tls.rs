@@ -24,15 +24,15 @@ pub(crate) fn make(directory: &Path) -> Result<Tls> {
     fs::create_dir_all(directory)?;
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    let authority = CertifiedIssuer::self_signed(params, KeyPair::generate()?)?;
+    let authority = CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)?;
     // Members use the same certificate for peer and client connections.
     let mut params = CertificateParams::new(["127.0.0.1".to_owned()])?;
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let member_key = KeyPair::generate()?;
+    let member_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let member = params.signed_by(&member_key, &authority)?;
     let mut params = CertificateParams::default();
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    let client_key = KeyPair::generate()?;
+    let client_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let client = params.signed_by(&client_key, &authority)?;
     let paths = ["ca.crt", "member.crt", "member.key"].map(|name| directory.join(name));
     for (path, text) in paths.iter().zip([authority.pem(), member.pem(), member_key.serialize_pem()]) {

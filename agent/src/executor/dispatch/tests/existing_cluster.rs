@@ -10,12 +10,15 @@ use super::*;
 fn new_ca() -> CertifiedIssuer<'static, KeyPair> {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap()
 }
 
 /// Serves an expired certificate for another name from this CA, and returns the address.
 async fn serve(ca: &CertifiedIssuer<'static, KeyPair>) -> String {
-    let (key, mut params) = (KeyPair::generate().unwrap(), CertificateParams::new(["kubernetes".to_owned()]).unwrap());
+    let (key, mut params) = (
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        CertificateParams::new(["kubernetes".to_owned()]).unwrap(),
+    );
     params.not_after = date_time_ymd(2001, 1, 1);
     let chain = vec![params.signed_by(&key, ca).unwrap().der().clone()];
     let builder = rustls::ServerConfig::builder_with_provider(muster_trust::provider());

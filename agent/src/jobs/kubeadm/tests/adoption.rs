@@ -20,7 +20,7 @@ users: [{ name: u, user: { client-certificate: client.crt } }]
 fn certificate(common_name: &str) -> Certificate {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, common_name);
-    params.self_signed(&KeyPair::generate().unwrap()).unwrap()
+    params.self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap()
 }
 
 /// Returns a worker whose kubelet has the credentials of Node `name`, and the cluster's CA.

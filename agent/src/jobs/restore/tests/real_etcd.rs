@@ -79,7 +79,7 @@ impl Etcd {
 
 /// Writes a self-signed certificate for loopback, which serves as etcd's CA, server and client certificate.
 fn write_certificates(host: &TestHost) {
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let certificate = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().self_signed(&key).unwrap();
     for name in ["ca.crt", "healthcheck-client.crt"] {
         host.put(&format!("{PKI}/{name}"), &certificate.pem());

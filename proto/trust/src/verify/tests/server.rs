@@ -210,11 +210,13 @@ fn other_roles_cannot_impersonate_server() {
 #[test]
 fn leaf_cannot_act_as_ca() {
     let fleet = mk_fleet();
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let middle_params = mk_leaf_params(Role::Server, "1");
     let middle = middle_params.signed_by(&key, &fleet.server).unwrap();
     let issuer = rcgen::Issuer::from_params(&middle_params, &key);
-    let leaf = mk_leaf_params(Role::Server, "2").signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
+    let leaf = mk_leaf_params(Role::Server, "2")
+        .signed_by(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), &issuer)
+        .unwrap();
     let mut rest = fleet.rest();
     rest.push(middle.der().clone());
     assert!(is_chain_error(pinned(&fleet).check(leaf.der(), &rest, now())));

@@ -100,7 +100,7 @@ fn expired_ca_is_accepted_unless_it_is_first_in_the_bundle() {
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         params.not_before = rcgen::date_time_ymd(2016, 1, 1);
         params.not_after = rcgen::date_time_ymd(not_after, 1, 1);
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
     };
     let ((new, key), (old, _)) = (ca(2036), ca(2026));
@@ -118,7 +118,13 @@ fn expired_ca_is_accepted_unless_it_is_first_in_the_bundle() {
 fn multiple_service_account_public_keys_are_kept() {
     let mut files = kubeadm();
     let mut both = files["sa.pub"].clone();
-    both.extend(pem::encode("PUBLIC KEY", &KeyPair::generate().unwrap().subject_public_key_info()).as_bytes());
+    both.extend(
+        pem::encode(
+            "PUBLIC KEY",
+            &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().subject_public_key_info(),
+        )
+        .as_bytes(),
+    );
     files.insert("sa.pub".to_owned(), both.clone());
     assert_eq!(import(&files, NOW_MS).unwrap().pki.files["sa.pub"].expose().as_bytes(), both);
 }
@@ -213,7 +219,7 @@ fn import_rejects_an_expired_ca_and_warns_about_a_ca_that_expires_soon() {
 fn mk_certificate(change: fn(&mut CertificateParams)) -> Vec<u8> {
     let mut params = CertificateParams::default();
     change(&mut params);
-    params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem().into_bytes()
+    params.self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap().pem().into_bytes()
 }
 
 #[test]

@@ -15,7 +15,7 @@ pub(crate) fn mk_plain() -> CertificateParams {
 }
 
 pub(crate) fn mk_request(params: &CertificateParams) -> Result<CertificateRequest, RequestError> {
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     CertificateRequest::parse(params.serialize_request(&key).unwrap().der())
 }
 
@@ -58,7 +58,7 @@ fn csr_with_extra_extensions_or_names_is_rejected() {
 
 #[test]
 fn csr_with_unknown_attribute_is_rejected() {
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     // A challenge password, RFC 2985: SET { UTF8String "x" }.
     let values = vec![0x31, 0x03, 0x0c, 0x01, b'x'];
     let attribute = rcgen::Attribute { oid: &[1, 2, 840, 113_549, 1, 9, 7], values };
@@ -77,9 +77,9 @@ fn csr_with_non_p256_key_is_rejected() {
 
 #[test]
 fn csr_without_proof_of_possession_is_rejected() {
-    let own = KeyPair::generate().unwrap();
+    let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let request = mk_plain().serialize_request(&own).unwrap();
-    let other = KeyPair::generate().unwrap();
+    let other = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let mut der = request.der().to_vec();
     let spki = own.subject_public_key_info();
     let offset = der.windows(spki.len()).position(|window| window == spki).unwrap();
@@ -89,7 +89,11 @@ fn csr_without_proof_of_possession_is_rejected() {
 
 #[test]
 fn malformed_csr_is_rejected() {
-    let whole = mk_plain().serialize_request(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
+    let whole = mk_plain()
+        .serialize_request(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+        .unwrap()
+        .der()
+        .to_vec();
     for end in 0..whole.len() {
         assert_eq!(CertificateRequest::parse(&whole[..end]).unwrap_err(), RequestError::Unreadable);
     }

@@ -58,7 +58,11 @@ async fn joining(server: &Server, machine: &Machine, signing_duration: &str) -> 
 fn request(server: &Server, node: &NodeId) -> KubeletCertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(rcgen::DnType::CommonName, "system:node:cp1");
-    let csr = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
+    let csr = params
+        .serialize_request(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+        .unwrap()
+        .der()
+        .to_vec();
     let key = server.store.read(|state| state.nodes[node].identity.key);
     KubeletCertificateParams { node: node.clone(), key, attempt: 1, csr: Bytes(csr) }
 }

@@ -200,7 +200,7 @@ impl Etcd {
         params.subject_alt_names =
             [self.address(number).as_str(), "127.0.0.1"].map(|at| SanType::IpAddress(at.parse().unwrap())).into();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let own = KeyPair::generate().unwrap();
+        let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let certificate = params.signed_by(&own, &issuer).unwrap().pem();
         let (crt, key) = (format!("{number}.crt"), format!("{number}.key"));
         (self.file(&crt, &certificate), self.file(&key, &own.serialize_pem()))

@@ -92,7 +92,7 @@ impl State {
             let new = self.operations.get_mut(cluster).into_iter().flatten().rev().take_while(|it| it.number > last);
             new.for_each(|operation| operation.requester = user.map(str::to_owned));
             self.track_unrequested(cluster, nodes);
-            let only = Some(nodes).filter(|_| !clusters.contains(cluster));
+            let only = (!clusters.contains(cluster)).then_some(nodes);
             let open: Vec<u64> = self.open_operations(cluster).map(|it| it.number).collect();
             open.into_iter().for_each(|number| _ = self.settle(cluster, number, only));
         }
