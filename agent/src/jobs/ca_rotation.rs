@@ -95,7 +95,7 @@ impl Upgrade<'_> {
         if embedded(&content, Field::Cas).is_some_and(|cas| *cas != STANDARD.encode(bundle)) {
             return Err(failed(Cause::LocalChanges, format!("{KUBELET} was changed during the update: retry it")));
         }
-        self.await_heartbeat(NO_HEARTBEAT).await?;
+        self.await_heartbeat_since_restart(NO_HEARTBEAT).await?;
         Box::pin(self.observe(Goal::Kubeconfig(old_kubelet))).await.map(drop)
     }
 
@@ -219,7 +219,7 @@ impl Upgrade<'_> {
         Box::pin(self.resume_signing()).await?;
         let restart = async {
             Box::pin(self.restart(&[], async { Ok(()) })).await?;
-            self.await_heartbeat(NO_HEARTBEAT).await
+            self.await_heartbeat_since_restart(NO_HEARTBEAT).await
         };
         // Without an overlap, Pods that use the API fail until the leader restarts them.
         if pki.update.has_overlap {

@@ -39,6 +39,7 @@ pub(in crate::jobs) mod runtime;
 mod tests;
 pub(crate) mod transaction;
 
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use muster_model::Cause;
@@ -99,6 +100,8 @@ pub(super) struct Upgrade<'a> {
     pub(in crate::jobs) target: Target,
     /// The job's start time in Unix milliseconds. Logs are read from this time on.
     started_at_ms: u64,
+    /// When this job last stopped the kubelet, in Unix milliseconds. 0 if it has not.
+    kubelet_stopped_ms: AtomicU64,
 }
 
 /// Checks whether a string from the server is safe to use in a path or as a command argument.
@@ -194,7 +197,16 @@ impl<'a> Upgrade<'a> {
     /// Creates the context of a job that begins now.
     pub(super) fn new(kubeadm: &'a Kubeadm, job: &'a Job, reporter: &'a JobReporter, target: Target) -> Self {
         let (host, scrubber) = (kubeadm.host.as_ref(), Scrubber::new(&job.payload.scrub));
-        Self { kubeadm, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() }
+        Self {
+            kubeadm,
+            host,
+            job,
+            reporter,
+            scrubber,
+            target,
+            started_at_ms: host.unix_ms(),
+            kubelet_stopped_ms: AtomicU64::new(0),
+        }
     }
 
     /// Creates the context of a job whose argument is a [`Target`]. Fails if that is missing or invalid.

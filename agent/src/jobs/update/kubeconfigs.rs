@@ -3,7 +3,8 @@
 //! The agent edits the files itself. kubeadm's `kubeconfig` phases and `certs renew` keep the server
 //! of an existing file, and still succeed.
 
-use std::time::Duration;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, UNIX_EPOCH};
 
 use muster_model::Cause;
 use muster_model::configuration::{APPLIED_PATH, NodeConfiguration};
@@ -91,13 +92,33 @@ impl Upgrade<'_> {
     /// Waits until the kubelet renews its Lease. A Node stays Ready for most of a minute after its
     /// kubelet has stopped or lost the API. Fails with the message `problem`.
     pub(in crate::jobs) async fn await_heartbeat(&self, problem: &str) -> Result<(), JobResult> {
+        self.await_renewal(None, problem).await
+    }
+
+    /// Waits like [`Self::await_heartbeat`], but also accepts a renewal since this job last stopped the kubelet. The
+    /// new kubelet has usually made one by now, and its next one is up to 10 s away.
+    pub(in crate::jobs) async fn await_heartbeat_since_restart(&self, problem: &str) -> Result<(), JobResult> {
+        let stopped_ms = self.kubelet_stopped_ms.load(Ordering::Relaxed);
+        self.await_renewal((stopped_ms > 0).then_some(stopped_ms), problem).await
+    }
+
+    /// Checks whether the Lease's `renewTime`, which the kubelet takes from this machine's clock, is at or after
+    /// `since_ms`. A future time was written before the clock was set back.
+    fn is_renewed_since(&self, renew_time: &str, since_ms: u64) -> bool {
+        let renewed = humantime::parse_rfc3339(renew_time).ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+        let renewed_ms = renewed.and_then(|time| u64::try_from(time.as_millis()).ok());
+        renewed_ms.is_some_and(|renewed_ms| (since_ms..=self.host.unix_ms()).contains(&renewed_ms))
+    }
+
+    async fn await_renewal(&self, since_ms: Option<u64>, problem: &str) -> Result<(), JobResult> {
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{}", self.job.node_name);
         let (request, started_at, mut first) = (Request::get(path), Instant::now(), None);
         loop {
             let response = self.job.stop.run_until_cancelled(api::call(self.host, KUBELET, &request)).await;
             if let Ok(Some(lease)) = response.ok_or(JobResult::Stopped)? {
                 let renewed = api::text(&lease["spec"]["renewTime"]);
-                if *first.get_or_insert_with(|| renewed.clone()) != renewed {
+                let has_changed = *first.get_or_insert_with(|| renewed.clone()) != renewed;
+                if has_changed || since_ms.is_some_and(|since_ms| self.is_renewed_since(&renewed, since_ms)) {
                     return Ok(());
                 }
             }

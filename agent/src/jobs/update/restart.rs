@@ -4,6 +4,7 @@
 //! A running kubelet would wait 30 s for the API server's watches to end, and another 10 to 15 s
 //! before starting each replacement Pod.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use muster_model::Cause;
@@ -160,6 +161,7 @@ impl Upgrade<'_> {
         mark(String::new())?;
         let changed = async {
             systemctl(self.host, &["stop", "kubelet"]).await.map_err(to_failure)?;
+            self.kubelet_stopped_ms.store(self.host.unix_ms(), Ordering::Relaxed);
             mark(self.host.pod_processes(&names).iter().map(|it| it.pid.to_string() + " ").collect())?;
             change.await?;
             self.remove_outdated_checkpoints()

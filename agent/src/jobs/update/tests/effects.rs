@@ -104,3 +104,18 @@ async fn setting_without_an_effect_is_rolled_back() {
         assert_eq!(host.world().file(path), before);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn key_update_accepts_only_a_renewal_between_the_restart_and_now() {
+    for (offset_ms, is_accepted) in [(0, true), (-1, false), (1, false)] {
+        let (host, target) = mk_adopted();
+        host.world().renewal_offset_ms = Some(offset_ms);
+        let keys = payload(UPDATE_PATH, &json!(PkiUpdate::default()));
+        match execute_with(&host, JobKind::UpdateKubeletPki, &target, keys).await {
+            Ok(()) => assert!(is_accepted, "{offset_ms}"),
+            Err(failure) => {
+                assert!(!is_accepted && failure.message.contains("does not renew its Lease"), "{failure:?}")
+            }
+        }
+    }
+}

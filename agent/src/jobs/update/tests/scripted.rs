@@ -162,6 +162,8 @@ pub(super) struct World {
     pub(super) heartbeats: u32,
     /// Whether the kubelet cannot reach the API, although the agent can.
     pub(super) is_kubelet_cut_off: bool,
+    /// If set, the Lease never changes, and was renewed this many milliseconds after the current time.
+    pub(super) renewal_offset_ms: Option<i64>,
     /// When the node's only Pod with a readiness probe is not Ready. `None` if it has no such Pod.
     pub(super) pod_unready: Option<std::ops::Range<Instant>>,
     /// The scheduler's Lease.
@@ -340,14 +342,25 @@ impl World {
         json!({ "metadata": { "managedFields": managers.map(|it| json!({ "manager": it })) } })
     }
 
+    const fn unix_ms(&self) -> u64 {
+        1_000_000 + self.jobs * 1000
+    }
+
+    fn node_lease(&mut self) -> Value {
+        self.heartbeats += u32::from(!self.is_kubelet_cut_off);
+        let renewed_ms = match self.renewal_offset_ms {
+            Some(offset_ms) => self.unix_ms().saturating_add_signed(offset_ms),
+            None => self.heartbeats.into(),
+        };
+        let renewed = humantime::format_rfc3339_micros(std::time::UNIX_EPOCH + Duration::from_millis(renewed_ms));
+        json!({ "spec": { "renewTime": renewed.to_string() } })
+    }
+
     /// Serves an API request; `None` for an object that does not exist.
     fn api(&mut self, Request { method, path, body }: &Request) -> Option<Value> {
         let name = path.rsplit('/').next().unwrap();
         match (method.as_str(), name) {
-            ("GET", _) if path.contains("/kube-node-lease/") => {
-                self.heartbeats += u32::from(!self.is_kubelet_cut_off);
-                Some(json!({ "spec": { "renewTime": self.heartbeats.to_string() } }))
-            }
+            ("GET", _) if path.contains("/kube-node-lease/") => Some(self.node_lease()),
             ("GET", "readyz") => self.api_ready_at.is_none_or(|at| at <= Instant::now()).then(|| json!("ok")),
             ("GET", "kubelet-config") => Some(json!({ "data": { "kubelet": "kind: KubeletConfiguration" } })),
             (_, "kube-scheduler") => {
@@ -625,7 +638,7 @@ impl Host for Scripted {
         self.world().written_ms.get(path).copied().unwrap_or_default()
     }
     fn unix_ms(&self) -> u64 {
-        1_000_000 + self.world().jobs * 1000
+        self.world().unix_ms()
     }
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
         if call.arguments.last().is_some_and(|url| url.ends_with("endless")) {
