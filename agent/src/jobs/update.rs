@@ -26,7 +26,7 @@ mod installed;
 pub(crate) mod kubeconfigs;
 mod kubelet;
 mod kubelet_flags;
-mod leases;
+pub(in crate::jobs) mod leases;
 mod packages;
 mod plan;
 mod pod_readiness;
@@ -52,7 +52,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::clients::ClusterHost;
 use crate::clients::api::{self, Request};
-use crate::host::commands::output;
+use crate::host::commands::cached_output;
 use crate::host::static_pods::PODS;
 use crate::host::{Call, Host};
 use crate::instruction::JobKind;
@@ -464,7 +464,7 @@ impl<'a> Upgrade<'a> {
     /// Returns the phases that the installed kubeadm supports for `kubeadm upgrade {command}`,
     /// where `command` is `apply` or `node`.
     async fn phases(&self, command: &str) -> Vec<String> {
-        join_phases(&output(self.host, "kubeadm", &["upgrade", command, "--help"]).await)
+        join_phases(&cached_output(self.host, "kubeadm", &["upgrade", command, "--help"]).await)
     }
 
     /// Runs `kubeadm upgrade` with the machine's patches, skipping the `skipped` phases.

@@ -15,6 +15,7 @@ use crate::host::manifests::flag_values;
 use crate::jobs::failed;
 use crate::jobs::kubeadm::change_detection::KUBELET_FLAGS;
 use crate::jobs::kubeadm::{CRI_SOCKET_ANNOTATION, logs};
+use crate::jobs::update::leases;
 use crate::report::{EtcdMembers, Failure, JobResult, Observations};
 
 /// How long the control plane may take to become ready. The kubelet's restart backoff is up to 5
@@ -76,6 +77,10 @@ impl Restore<'_> {
             }
             pause(stop).await?;
         };
+        // Until a controller manager leads, the Pods of the stopped control planes remain endpoints.
+        for name in Box::pin(leases::release_restored(self.host, self.target.revision)).await {
+            self.reporter.line(format!("[wait-control-plane] released the snapshot's Lease of {name}"));
+        }
         self.kubeadm_phase(&["mark-control-plane"]).await?;
         let (mut summary, replaced) =
             (format!("restored snapshot {}", self.target.snapshot), replaced_dir(&self.name()));

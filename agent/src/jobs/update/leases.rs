@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{POLL_INTERVAL_RANGE, Upgrade};
+use crate::clients::ClusterHost;
 use crate::clients::api::{self, Request};
 use crate::host::content::read_text;
 use crate::host::static_pods::{CONTROLLER_MANAGER, Pod, SCHEDULER};
@@ -36,10 +37,6 @@ pub(in crate::jobs) struct HeldLease {
 }
 
 impl Upgrade<'_> {
-    async fn lease_request(&self, request: &Request) -> Option<Value> {
-        timeout(REQUEST_TIMEOUT, api::call(self.host, api::ADMIN, request)).await.ok()?.ok()?
-    }
-
     /// Returns the Leases that this machine's instances of `pods` hold.
     pub(super) async fn held_leases(&self, pods: &[Pod]) -> Vec<HeldLease> {
         let prefix = format!("{}_", read_text(self.host, "/proc/sys/kernel/hostname").trim());
@@ -48,7 +45,7 @@ impl Upgrade<'_> {
             if !pods.contains(&pod) {
                 continue;
             }
-            let Some(lease) = self.lease_request(&Request::get(format!("{LEASES}/{}", pod.name))).await else {
+            let Some(lease) = lease_request(self.host, &Request::get(format!("{LEASES}/{}", pod.name))).await else {
                 continue;
             };
             let (holder, renew_time) =
@@ -88,28 +85,50 @@ impl Upgrade<'_> {
         let path = format!("{LEASES}/{}", held.pod.name);
         loop {
             let is_dead = self.host.pod_processes(&[held.pod.name]).iter().all(|it| Some(it.pid) != held.pid);
-            if is_dead && let Some(lease) = self.lease_request(&Request::get(path.as_str())).await {
+            if is_dead && let Some(lease) = lease_request(self.host, &Request::get(path.as_str())).await {
                 let renew_time = api::text(&lease["spec"]["renewTime"]);
                 if lease["spec"]["holderIdentity"] != held.holder.as_str() {
                     return;
                 } else if renew_time != held.renew_time {
                     (held.renew_time, held.seen_at) = (renew_time, Instant::now());
-                } else if held.seen_at.elapsed() >= IDLE_TIME
-                    && self.lease_request(&self.release_request(&path, &lease)).await.is_some()
-                {
+                } else if held.seen_at.elapsed() >= IDLE_TIME && release_unchanged(self.host, held.pod, &lease).await {
                     return self.reporter.line(format!("[restart] released the Lease of {}", held.pod.name));
                 }
             }
             sleep(POLL_INTERVAL_RANGE.0).await;
         }
     }
+}
 
-    /// Builds the API request that releases a Lease, as client-go's `ReleaseOnCancel` does. It
-    /// includes the resource version, so it fails if the Lease has changed.
-    fn release_request(&self, path: &str, lease: &Value) -> Request {
-        let now = humantime::format_rfc3339_micros(UNIX_EPOCH + Duration::from_millis(self.host.unix_ms())).to_string();
-        let spec = json!({ "holderIdentity": "", "leaseDurationSeconds": 1, "acquireTime": now, "renewTime": now });
-        let version = &lease["metadata"]["resourceVersion"];
-        Request::patch(path, &json!({ "metadata": { "resourceVersion": version }, "spec": spec }))
+async fn lease_request(host: &dyn ClusterHost, request: &Request) -> Option<Value> {
+    timeout(REQUEST_TIMEOUT, api::call(host, api::ADMIN, request)).await.ok()?.ok()?
+}
+
+/// Releases the Lease of `pod`, as client-go's `ReleaseOnCancel` does, unless it has changed since it was read as
+/// `lease`. Returns whether it was released.
+async fn release_unchanged(host: &dyn ClusterHost, pod: Pod, lease: &Value) -> bool {
+    let now = humantime::format_rfc3339_micros(UNIX_EPOCH + Duration::from_millis(host.unix_ms())).to_string();
+    let spec = json!({ "holderIdentity": "", "leaseDurationSeconds": 1, "acquireTime": now, "renewTime": now });
+    let patch = json!({ "metadata": { "resourceVersion": lease["metadata"]["resourceVersion"] }, "spec": spec });
+    lease_request(host, &Request::patch(format!("{LEASES}/{}", pod.name), &patch)).await.is_some()
+}
+
+/// Releases the Leases that a restored snapshot contains, and returns their components' names. Their holders have
+/// been stopped. `revision` is the first etcd revision after the restore.
+pub(in crate::jobs) async fn release_restored(host: &dyn ClusterHost, revision: u64) -> Vec<&'static str> {
+    let mut released = Vec::new();
+    for pod in [CONTROLLER_MANAGER, SCHEDULER] {
+        if let Some(lease) = lease_request(host, &Request::get(format!("{LEASES}/{}", pod.name))).await
+            && was_written_before(&lease, revision)
+            && release_unchanged(host, pod, &lease).await
+        {
+            released.push(pod.name);
+        }
     }
+    released
+}
+
+/// Checks whether `lease` was last written before the etcd `revision`. A holder that runs has written it since.
+fn was_written_before(lease: &Value, revision: u64) -> bool {
+    api::text(&lease["metadata"]["resourceVersion"]).parse().is_ok_and(|written: u64| written < revision)
 }

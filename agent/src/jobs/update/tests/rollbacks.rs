@@ -110,3 +110,14 @@ async fn leader_election_lease_is_released_only_if_a_terminated_process_on_this_
         assert_eq!(host.world().lease.as_ref().unwrap()["spec"]["holderIdentity"], expected);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn restored_lease_is_released_unless_a_new_holder_has_written_it() {
+    for (written, expected) in [("999", ""), ("1001", "n2_abc")] {
+        let (host, _) = mk_machine(true);
+        let spec = json!({ "holderIdentity": "n2_abc" });
+        host.world().lease = Some(json!({ "metadata": { "resourceVersion": written }, "spec": spec }));
+        crate::jobs::update::leases::release_restored(host.as_ref(), 1000).await;
+        assert_eq!(host.world().lease.as_ref().unwrap()["spec"]["holderIdentity"], expected);
+    }
+}
