@@ -104,8 +104,7 @@ pub(crate) async fn move_leader(host: &dyn Host) -> Result<Option<String>, EtcdE
         return Ok(None);
     }
     let mut problem = "no other voter is healthy".to_owned();
-    let members = request_member_list(host, false).await?.members;
-    for member in members.into_iter().filter(|member| !member.is_learner && member.id != status.leader) {
+    for member in successors(request_member_list(host, false).await?.members, status.leader) {
         let address = member.client_ur_ls.first().and_then(|url| url.strip_prefix("https://")).unwrap_or_default();
         if list_members_at(host, address).await.is_err() {
             continue;
@@ -117,6 +116,19 @@ pub(crate) async fn move_leader(host: &dyn Host) -> Result<Option<String>, EtcdE
         }
     }
     Err(EtcdError::Request(problem))
+}
+
+/// Returns the voters that may replace the `leader`, the best first.
+///
+/// Control planes usually restart in the order of their names, so the one before the leader has just restarted, and
+/// restarts again as late as possible. Without one, the last is best. etcd's own choice is the member that has been
+/// connected longest, which restarts next.
+fn successors(mut members: Vec<Member>, leader: u64) -> Vec<Member> {
+    members.sort_by(|one, other| other.name.cmp(&one.name));
+    let own = members.iter().position(|member| member.id == leader);
+    members.rotate_left(own.unwrap_or_default());
+    members.retain(|member| !member.is_learner && member.id != leader);
+    members
 }
 
 async fn connect(endpoint: &str, config: Arc<ClientConfig>) -> Result<Channel, String> {
@@ -283,5 +295,18 @@ fn members(answer: MemberListResponse) -> EtcdMembers {
     EtcdMembers {
         members: answer.members.into_iter().map(member).collect(),
         self_id: answer.header.map(|header| format!("{:x}", header.member_id)).unwrap_or_default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leadership_moves_to_the_voter_that_restarts_again_last() {
+        let member = |id| Member { id, name: format!("cp{id}"), is_learner: id == 4, ..Member::default() };
+        let order =
+            |leader| Vec::from_iter(successors([2, 4, 1, 3].map(member).to_vec(), leader).iter().map(|it| it.id));
+        assert_eq!([order(1), order(2), order(3)], [[3, 2], [1, 3], [2, 1]]);
     }
 }

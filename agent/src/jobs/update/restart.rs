@@ -156,6 +156,13 @@ impl Upgrade<'_> {
         if names.contains(&API.name) {
             virtual_ip::release(self.host, self.reporter).await;
         }
+        // etcd drops the writes that arrive during a transfer, so choose a successor that needs no second one. If this
+        // fails, etcd transfers its leadership as it exits.
+        if pods.contains(&ETCD)
+            && let Ok(Some(successor)) = Box::pin(self.host.move_etcd_leader()).await
+        {
+            self.reporter.line(format!("[restart] {successor} is etcd's leader"));
+        }
         let mark =
             |pids: String| self.host.write_atomic(STOPPED, 0o600, pids.as_bytes()).map_err(write_failure(STOPPED));
         mark(String::new())?;
