@@ -150,7 +150,7 @@ impl Upgrade<'_> {
             let is_outdated = |bundle| !(pki.update.has_overlap && is_current(host, &leaf.path(), bundle));
             host.exists(&leaf.path()) && pki.bundle(leaf.ca).is_some_and(is_outdated)
         };
-        let version = commands::first_line(host, "kubeadm", &["version", "-o", "short"]).await;
+        let version = commands::version_line(host, "kubeadm", &["version", "-o", "short"]).await;
         let settings = renewal::configuration(host, &version, &self.job.node_name, RenewalSettings::default(), WORK)
             .ok_or_else(|| failed(Cause::KubeadmMissing, "kubeadm is not on this machine, or does not run"))?;
         let stage = |path: &str, content: &[u8]| host.write_atomic(path, 0o600, content).map_err(write_failure(WORK));

@@ -9,7 +9,7 @@ use muster_model::maintenance::upgrade::NamedFile;
 use super::Upgrade;
 use super::checkpoint::STAGE;
 use crate::host::EntryKind;
-use crate::host::commands::first_line;
+use crate::host::commands::{first_line, version_line};
 use crate::jobs::artifact::download_limit::{ARCHIVE_BYTES_MAX, PROGRAM_BYTES_MAX, limited};
 use crate::jobs::{artifact, failed, write_failure};
 use crate::report::JobResult;
@@ -116,7 +116,7 @@ impl Upgrade<'_> {
 
     /// Returns the version printed by the binary at `path`, or an empty string if it fails to run.
     async fn version(&self, program: Program, path: &'static str) -> String {
-        first_line(self.host, path, program.version).await.rsplit(' ').next().unwrap_or_default().to_owned()
+        version_line(self.host, path, program.version).await.rsplit(' ').next().unwrap_or_default().to_owned()
     }
 
     pub(super) async fn is_installed(&self, program: Program) -> bool {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use muster_model::Cause;
 use muster_model::certificates::RenewalSettings;
 use serde_json::json;
@@ -22,6 +23,8 @@ use crate::report::JobResult;
 pub(crate) const CONFIG: &str = "/run/muster/renew.yaml";
 /// The timeout for renewing one certificate. Generating a 4096-bit RSA key takes seconds.
 const LIMIT: Duration = Duration::from_secs(60);
+/// The number of kubeadm processes that run at once. Each generates a key on one core.
+const CONCURRENT_RENEWALS: usize = 4;
 /// The first minor version of kubeadm that reads `v1beta4`.
 const V1BETA4_SINCE: u32 = 31;
 
@@ -37,7 +40,7 @@ impl Kubeadm {
     ) -> Result<(Transaction, usize), JobResult> {
         let host = self.host.as_ref();
         let mut transaction = Transaction::for_credentials(host).map_err(write_failure(PKI))?;
-        let version = commands::first_line(host, "kubeadm", &["version", "-o", "short"]).await;
+        let version = commands::version_line(host, "kubeadm", &["version", "-o", "short"]).await;
         let config = configuration(host, &version, &job.node_name, settings, PKI)
             .ok_or_else(|| failed(Cause::KubeadmMissing, "kubeadm is not on this machine, or does not run"))?;
         host.write_atomic(CONFIG, 0o600, config.as_bytes()).map_err(write_failure(CONFIG))?;
@@ -52,32 +55,37 @@ impl Kubeadm {
     /// Renews `leaves` by running `kubeadm certs renew` once per certificate. `renew all` is
     /// avoided because it fails or silently skips certificates when a CA is missing.
     async fn renew_files(&self, leaves: &[Leaf], job: &Job, reporter: &JobReporter) -> Result<(), JobResult> {
+        for batch in leaves.chunks(CONCURRENT_RENEWALS) {
+            // Wait for the whole batch, so that no kubeadm writes a file after the rollback.
+            let renewals = Vec::from_iter(batch.iter().map(|leaf| Box::pin(self.renew_file(*leaf, job, reporter))));
+            join_all(renewals).await.into_iter().collect::<Result<(), JobResult>>()?;
+        }
+        Ok(())
+    }
+
+    async fn renew_file(&self, leaf: Leaf, job: &Job, reporter: &JobReporter) -> Result<(), JobResult> {
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
-        for leaf in leaves {
-            let path = leaf.path();
-            Deadline::of(job, reporter).check_before(&format!("renewing {path}"))?;
-            let old = Zeroizing::new(host.read(&path).unwrap_or_default());
-            let arguments = ["certs", "renew", &leaf.kubeadm_name(), "--config", CONFIG].map(str::to_owned).to_vec();
-            match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, reporter).await {
-                CallOutcome::Done => {}
-                CallOutcome::Stopped => return Err(JobResult::Stopped),
-                CallOutcome::Failed(found) => {
-                    return Err(failed(found.cause, format!("{}: {}", leaf.file, found.message)));
-                }
+        let path = leaf.path();
+        Deadline::of(job, reporter).check_before(&format!("renewing {path}"))?;
+        let old = Zeroizing::new(host.read(&path).unwrap_or_default());
+        let arguments = ["certs", "renew", &leaf.kubeadm_name(), "--config", CONFIG].map(str::to_owned).to_vec();
+        match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, reporter).await {
+            CallOutcome::Done => {}
+            CallOutcome::Stopped => return Err(JobResult::Stopped),
+            CallOutcome::Failed(found) => {
+                return Err(failed(found.cause, format!("{}: {}", leaf.file, found.message)));
             }
-            let new = Zeroizing::new(host.read(&path).unwrap_or_default());
-            if old == new || leaf.read(host).is_none() {
-                return Err(failed(Cause::Unknown, format!("kubeadm reported success but did not renew {path}")));
-            }
-            if let Some(whole) =
-                leaf.key_path().is_none().then(|| certificates::with_restored_cas(&old, &new)).flatten()
-            {
-                host.write_atomic(&path, 0o600, whole.as_bytes()).map_err(write_failure(&path))?;
-            } else if *leaf == API_SERVER
-                && let Ok(chain) = host.read(CROSS_SIGNED)
-            {
-                host.write_atomic(&path, 0o644, &[&new[..], &chain].concat()).map_err(write_failure(&path))?;
-            }
+        }
+        let new = Zeroizing::new(host.read(&path).unwrap_or_default());
+        if old == new || leaf.read(host).is_none() {
+            return Err(failed(Cause::Unknown, format!("kubeadm reported success but did not renew {path}")));
+        }
+        if let Some(whole) = leaf.key_path().is_none().then(|| certificates::with_restored_cas(&old, &new)).flatten() {
+            host.write_atomic(&path, 0o600, whole.as_bytes()).map_err(write_failure(&path))?;
+        } else if leaf == API_SERVER
+            && let Ok(chain) = host.read(CROSS_SIGNED)
+        {
+            host.write_atomic(&path, 0o644, &[&new[..], &chain].concat()).map_err(write_failure(&path))?;
         }
         Ok(())
     }
