@@ -44,7 +44,9 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
         request.releases = rollout::read_releases(&args.rollout, &from, to, console)?;
     }
     let mut printed = Printed::default();
-    if running.is_some() && !args.dry_run {
+    let has_rollout = running.is_some() && !args.dry_run;
+    // The server plans the rollout again when it applies the file, and each plan checks all machines.
+    if has_rollout && !args.yes {
         let is_confirmed = Box::pin(review_plan(&request, &mut printed, session, console)).await?;
         request.force |= is_confirmed;
     }
@@ -55,7 +57,13 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     };
     request.tokens = tokens.messages();
     let response = loop {
-        match send(&request, session, console).await? {
+        let sent = send(&request, session, console).await;
+        let is_refused = sent.as_ref().is_err_and(|failure| failure.code == Some(tonic::Code::FailedPrecondition));
+        if has_rollout && args.yes && is_refused {
+            // Show the plan with its blockers.
+            Box::pin(review_plan(&request, &mut printed, session, console)).await?;
+        }
+        match sent? {
             Ok(response) => break response,
             Err(loss) => {
                 console.confirm(&format!("With this file {loss}. Apply it?"), false)?;
