@@ -34,8 +34,8 @@ use crate::{
 
 /// The ConfigMap through which the controller manager gives each namespace the cluster's CAs.
 const ROOT_CA: &str = "kube-root-ca.crt";
-/// The time that controllers get to react to an eviction.
-pub(super) const SETTLE_TIME: Duration = Duration::from_secs(2);
+/// The time that controllers get to react to an eviction or a restart.
+pub(super) const SETTLE_TIME: Duration = Duration::from_secs(1);
 /// The maximum number of evictions in one step, which limits the load of starting Pods.
 const EVICTIONS_MAX: usize = 16;
 /// The maximum number of Deployments that restart at once, which limits the room that their extra Pods take.
@@ -249,6 +249,7 @@ impl Outdated {
             return Ok(());
         }
         let (mut step, mut obstacle) = (WorkloadPass::new(client, self), None);
+        let restarts_before = step.restarts;
         for workload in self.workloads.values() {
             obstacle = Box::pin(step.advance(workload)).await?.or(obstacle);
             if step.evictions == EVICTIONS_MAX {
@@ -258,7 +259,10 @@ impl Outdated {
         // An obstacle may need the user, whereas a rollout ends or times out.
         let rollout = step.awaited_rollout.map(|set| format!("{} is rolling out", set.deployment_name()));
         let obstacle = obstacle.or(rollout).map(|why| format!("; {why}")).unwrap_or_default();
-        sleep(SETTLE_TIME).await;
+        // The caller waits between steps that change nothing.
+        if step.evictions > 0 || step.restarts > restarts_before || step.has_scaled_down {
+            sleep(SETTLE_TIME).await;
+        }
         Err(Interruption::Waiting(format!("restarting the Pods that predate the new CA: {left} left{obstacle}")))
     }
 }
