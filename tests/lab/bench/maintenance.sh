@@ -90,6 +90,8 @@ step_upgrade() {
   VERSION=v$TO
   edit_spec ".kubernetes.version = \"$VERSION\""
   measure upgrade apply_file --yes --wait --timeout 20m "${SOURCE[@]}"
+  # No machine can download this release, but a blocked plan has an estimate too.
+  record_estimate upgrade muster cluster upgrade lab --to "v${TO%.*}.99"
 }
 step_rotation() {
   # A token from the new key exists well before the old key is distrusted, because all kubelets restart in between.
