@@ -68,6 +68,9 @@ muster_proto::impl_service!(
         async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
             let mut world = self.begin_call()?;
             let request = request.into_inner();
+            if !request.dry_run && world.applied.plan.as_ref().is_some_and(|plan| !plan.blockers.is_empty()) {
+                return Err(tonic::Status::failed_precondition("the rollout is blocked"));
+            }
             world.changes.push(format!("apply dry_run={}", request.dry_run));
             let mut response = world.applied.clone();
             let missing = request.tokens.iter().filter(|token| world.nodes.iter().all(|node| node.name != token.node));

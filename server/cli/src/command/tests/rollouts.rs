@@ -58,7 +58,8 @@ async fn disruptive_apply_needs_confirmation_and_prints_its_plan_once() {
     let refused = run(&line, mk_running(disruptive())).await;
     assert_eq!(refused.failure().exit, Exit::Usage);
     assert_eq!(refused.fake.world().changes, ["apply dry_run=true"]);
-    for (option, answer) in [("", Some("y\n")), ("--yes", None)] {
+    let (review, apply) = ("apply dry_run=true", "apply dry_run=false");
+    for (option, answer, requests) in [("", Some("y\n"), &[review, apply][..]), ("--yes", None, &[apply][..])] {
         let result = run_with(&format!("{line} {option}"), mk_running(disruptive()), answer).await;
         let printed = format!("{}{}", result.out, result.err);
         for text in [CHANGE, "a note", "a warning", "prod configured", "Next: muster wait cluster/prod --for ready\n"] {
@@ -66,8 +67,9 @@ async fn disruptive_apply_needs_confirmation_and_prints_its_plan_once() {
         }
         assert!(!printed.contains(SECRET), "{printed}");
         let world = result.fake.world();
-        assert_eq!(world.changes, ["apply dry_run=true", "apply dry_run=false"]);
-        let (request, file) = (&world.apply_requests[1], &world.apply_requests[1].files[0]);
+        assert_eq!(world.changes, requests);
+        let request = world.apply_requests.last().unwrap();
+        let file = &request.files[0];
         assert!(request.force && request.releases.is_empty());
         assert_eq!((file.name.as_str(), file.content.as_str()), ("/etc/kubernetes/files/key", SECRET));
     }
@@ -103,7 +105,7 @@ async fn apply_request_lists_the_releases_to_upgrade_through_if_the_file_has_a_n
     world.clusters[0].running_version = "v1.34.3".into();
     let result = run(&format!("{line} --yes --via 1.35.1"), world).await;
     let world = result.fake.world();
-    let versions: Vec<&str> = world.apply_requests[1].releases.iter().map(|it| it.version.as_str()).collect();
+    let versions: Vec<&str> = world.apply_requests[0].releases.iter().map(|it| it.version.as_str()).collect();
     assert_eq!(versions, ["v1.35.1", "v1.36.2"]);
 }
 
