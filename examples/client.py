@@ -30,7 +30,7 @@ channel = grpc.secure_channel(args.server, grpc.ssl_channel_credentials(args.roo
 
 spec = spec_pb2.ClusterSpec(
     name="example",
-    kubernetes=spec_pb2.Kubernetes(version="v1.34.3", endpoint="k8s.example.org:6443"),
+    kubernetes=spec_pb2.Kubernetes(version="v1.36.3", endpoint="k8s.example.org:6443"),
     pools=[
         spec_pb2.Pool(name="control-plane", role="control-plane", count=len(args.fingerprints)),
         spec_pb2.Pool(name="worker", role="worker", count=args.workers, admission="token"),

@@ -5,7 +5,7 @@ metadata:
   name: offline
 spec:
   kubernetes:
-    version: v1.34.3
+    version: v1.36.3
     endpoint: k8s.offline.example.org:6443
   # Change the image names in the manifest to the local registry.
   # addons: [{ name: flannel, files: [kube-flannel.yml] }]

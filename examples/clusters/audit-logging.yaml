@@ -6,7 +6,7 @@ metadata:
   name: audited
 spec:
   kubernetes:
-    version: v1.34.3
+    version: v1.36.3
     endpoint: k8s.audited.example.org:6443
   files:
     # Muster delivers this file to every control plane. `source` is relative to the cluster file.

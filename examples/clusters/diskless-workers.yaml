@@ -5,7 +5,7 @@ metadata:
   name: batch
 spec:
   kubernetes:
-    version: v1.34.3
+    version: v1.36.3
     endpoint: k8s.batch.example.org:6443
     # Each node gets a /24, so a /14 is enough for 1,024 nodes.
     podSubnet: 10.244.0.0/14

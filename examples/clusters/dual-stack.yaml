@@ -5,7 +5,7 @@ metadata:
   name: dual
 spec:
   kubernetes:
-    version: v1.34.3
+    version: v1.36.3
     endpoint: k8s.dual.example.org:6443
     podSubnet: 10.244.0.0/16,fd00:10:244::/56
     serviceSubnet: 10.96.0.0/16,fd00:10:96::/112

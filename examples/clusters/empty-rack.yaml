@@ -6,8 +6,8 @@ metadata:
   name: rack
 spec:
   kubernetes:
-    # Needs a bundle of exactly this version: muster bundle create v1.34.3 -f empty-rack.yaml --file bundle.tar
-    version: v1.34.3
+    # Needs a bundle of exactly this version: muster bundle create v1.36.3 -f empty-rack.yaml --file bundle.tar
+    version: v1.36.3
     # A free address in the control planes' subnet.
     virtualIP: 192.0.2.200
     podSubnet: 10.244.0.0/16

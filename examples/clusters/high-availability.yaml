@@ -5,7 +5,7 @@ metadata:
   name: prod
 spec:
   kubernetes:
-    version: v1.34.3
+    version: v1.36.3
     # A free address in the control planes' subnet. Install keepalived on them.
     virtualIP: 192.0.2.100
     # Optional: a DNS name of that address. For an external load balancer, set this instead of virtualIP.

@@ -5,7 +5,7 @@ metadata:
   name: test
 spec:
   kubernetes:
-    version: v1.34.3
+    version: v1.36.3
     # A DNS name for cp1. Point it at a load balancer later to add control planes.
     endpoint: k8s.test.example.org:6443
   # Nodes stay NotReady without a CNI plugin. Save its manifest next to this file, and uncomment:

@@ -42,8 +42,11 @@ tar -C "$WORK" -c network-plugin.yaml | node exec s1 tar -C /root -x
 allow_ssh n1 n2 n3
 serve_release
 add_repository s1 apt
+QUICK_START=$(commands_in README.md 'Quick start')
+DOCUMENTED=$(grep -oP -- '--kubernetes \K\S+' <<<"$QUICK_START")
+[ "$DOCUMENTED" = "$KUBERNETES" ] || echo "note: the README names Kubernetes $DOCUMENTED. The lab's machines have $KUBERNETES, which replaces it here."
 if [ -z "${1:-}" ]; then
-  commands_in README.md 'Quick start' | type_on s1
+  type_on s1 <<<"${QUICK_START//"$DOCUMENTED"/$KUBERNETES}"
   verify_cluster 1 2
   [ ! -e "$WORK/failed" ]
 fi

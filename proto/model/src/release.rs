@@ -3,23 +3,17 @@
 
 pub mod problem;
 pub mod repository;
+pub mod versions;
 
 use serde::{Deserialize, Serialize};
 
+use self::versions::{MinorVersion, Series};
 use crate::{
     artifact::RELEASES,
     claim,
     maintenance::upgrade::{Inspection, NamedFile},
 };
 
-/// The etcd minor upgrades that kubeadm performs, oldest first, each with the first Kubernetes minor
-/// version that includes it.
-const ETCD_STEPS: [(u32, EtcdStep); 2] = [
-    // From older releases, removed members can reappear (etcd.io/blog/2025/zombie_members_upgrade).
-    (34, EtcdStep { installs: "3.6", minimum: "3.5.26" }),
-    // See etcd.io/docs/v3.7/upgrades/upgrade_3_7.
-    (37, EtcdStep { installs: "3.7", minimum: "3.6.11" }),
-];
 /// The maximum number of user-supplied binaries and image archives per Kubernetes version. The
 /// limit exists because each machine's upgrade job contains a copy of the list.
 const FILES_MAX: usize = 24;
@@ -76,8 +70,8 @@ pub fn minor(version: &str) -> Option<u32> {
 /// version that members must already run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EtcdStep {
-    /// The etcd minor version that kubeadm installs, such as `3.6`.
-    pub installs: &'static str,
+    /// The etcd minor version that kubeadm installs.
+    pub installs: Series,
     /// The oldest etcd release that can be upgraded directly to `installs`, such as `3.5.26`.
     pub minimum: &'static str,
 }
@@ -87,8 +81,8 @@ impl EtcdStep {
     /// one.
     #[must_use]
     pub fn before(version: &str) -> Option<Self> {
-        let minor = minor(version)?;
-        ETCD_STEPS.iter().rfind(|(since, _)| *since <= minor).map(|(_, step)| *step)
+        let etcd = MinorVersion::applying_to(minor(version)?)?.etcd;
+        Some(Self { installs: etcd.installs, minimum: etcd.upgrades_from? })
     }
 
     /// Returns the image tag of the minimum release, such as `3.5.26-0`.

@@ -35,7 +35,7 @@ pub enum BundleCommand {
     List,
     /// Delete a bundle that no pool or rollout needs
     Delete {
-        /// Kubernetes version, e.g. v1.34.3
+        /// Kubernetes version, e.g. v1.36.3
         #[arg(id = "kubernetes_version", value_name = "VERSION")]
         version: String,
         /// The architecture and the confirmation.

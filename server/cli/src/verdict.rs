@@ -35,6 +35,7 @@ pub(crate) async fn fetch(session: &Session) -> Result<(Status, Verdict), Failur
 /// know, because they cannot be serialized to JSON.
 pub fn printable(mut verdict: Verdict) -> Verdict {
     verdict.sentence = plain(&verdict.sentence);
+    verdict.end_of_life = verdict.end_of_life.iter().map(|line| plain(line)).collect();
     for problem in &mut verdict.problems {
         (problem.kind, problem.severity) = (i32::from(problem.kind()), i32::from(problem.severity()));
         let of_fix = problem.fix.iter_mut().flat_map(|step| step.commands.iter_mut().chain([&mut step.text]));
@@ -58,7 +59,8 @@ mod tests {
             severity: 7,
             ..Problem::new(Kind::Failed, text, text, text, muster_proto::fix!["{text}"])
         };
-        let verdict = printable(Verdict { sentence: text.into(), problems: vec![problem], ..Verdict::default() });
+        let (sentence, problems, end_of_life) = (text.into(), vec![problem], vec![text.into()]);
+        let verdict = printable(Verdict { sentence, problems, end_of_life, ..Verdict::default() });
         let json = serde_json::to_string(&verdict).unwrap();
         assert!(!json.contains("u001b") && json.contains(r#""severity":"broken""#), "{json}");
     }

@@ -73,6 +73,7 @@ fn of_kind(kind: Kind) -> &'static str {
         Kind::InProgress => "",
         Kind::Conflict => "nothing changes until that is resolved",
         Kind::VersionUnsupported | Kind::SettingInvalid => "a component may not start",
+        Kind::EndOfLife => "vulnerabilities in Kubernetes stay unfixed",
         Kind::SettingOverridden => "the node would keep running with the old value",
         Kind::LocalChanges => "a setting that someone relies on may be lost",
         Kind::ComponentReplaced => "it keeps its version until its own tool upgrades it",

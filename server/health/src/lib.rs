@@ -19,6 +19,7 @@ mod configuration;
 mod control_planes;
 mod disconnected;
 mod effects;
+mod end_of_life;
 mod findings;
 mod machines;
 mod maintenance;
@@ -36,6 +37,7 @@ use muster_proto::admin::v1::{
 
 pub use disconnected::reason as disconnected_reason;
 pub use effects::with_own as with_effect;
+pub use end_of_life::warning as end_of_life_warning;
 pub use findings::of_plan as check_warnings;
 pub use servers::{Outage, header as servers_header};
 
@@ -72,7 +74,7 @@ pub fn evaluate(known: &FleetView<'_>) -> Verdict {
             .collect::<Vec<_>>();
     problems.sort_by_key(|problem| (problem.severity, problem.kind));
     let sentence = problem_sentence(&problems).unwrap_or_else(|| healthy_sentence(known, &nodes_needing_attention));
-    Verdict { sentence, problems, nodes_needing_attention }
+    Verdict { sentence, problems, nodes_needing_attention, end_of_life: end_of_life::of_fleet(known) }
 }
 
 /// Completes the problems of a plan for `cluster`. Each gets its effect, and `severity`.

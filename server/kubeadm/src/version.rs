@@ -5,15 +5,9 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use muster_model::release::parse_version;
+use muster_model::release::versions::{EXAMPLE_RELEASE, MinorVersion, NEWEST_MINOR, OLDEST_MINOR, Source};
 use semver::{BuildMetadata, Prerelease};
 
-/// The oldest Kubernetes minor version that Muster supports (kubeadm API `v1beta2`).
-pub const OLDEST_MINOR: u32 = 20;
-/// The newest Kubernetes minor version whose kubeadm sources Muster was checked against.
-pub const NEWEST_MINOR: u32 = 36;
-/// The Kubernetes minor versions that Muster was tested with. A test compares this list with the
-/// table in docs/reference/support-matrix.md.
-pub const TESTED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 35, 36];
 /// The maximum number of minor versions by which a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
 /// The maximum number of minor versions by which a joining machine's kubeadm may be newer than the
@@ -35,9 +29,7 @@ pub struct KubernetesVersion {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VersionError {
     /// The version string is malformed.
-    #[error(
-        "{0:?} is not a Kubernetes version (expected the form v1.{NEWEST_MINOR}.2, or v1.{NEWEST_MINOR}.2+vendor.1)"
-    )]
+    #[error("{0:?} is not a Kubernetes version (expected the form {EXAMPLE_RELEASE}, or {EXAMPLE_RELEASE}+vendor.1)")]
     Form(String),
     /// The version is older than the oldest supported one.
     #[error("Kubernetes {0} is not supported; the oldest supported version is 1.{OLDEST_MINOR}")]
@@ -47,10 +39,17 @@ pub enum VersionError {
 /// A non-fatal version issue to report to the user.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VersionWarning {
-    /// Muster was not tested with this minor version.
-    #[error("Muster was not tested with Kubernetes 1.{}: it may work (docs/reference/support-matrix.md lists the \
-             tested versions)", .0.minor)]
-    Untested(KubernetesVersion),
+    /// Muster has never run this minor version.
+    #[error("Muster has never run Kubernetes 1.{minor}, and knows only its {read}: try it on a test cluster first")]
+    NeverRun {
+        /// The minor version.
+        minor: u32,
+        /// What Muster's knowledge of it comes from.
+        read: Source,
+    },
+    /// The minor version is newer than all that Muster knows.
+    #[error("this release of Muster does not know Kubernetes 1.{0}, and treats it like 1.{NEWEST_MINOR}")]
+    Unknown(u32),
     /// kubeadm is older than the cluster. kubeadm itself also only warns about this.
     #[error("kubeadm {kubeadm} is older than the cluster's version, {control_plane}")]
     KubeadmOlder {
@@ -101,27 +100,28 @@ impl KubernetesVersion {
         parse_parts(text).ok_or_else(|| VersionError::Form(text.to_owned()))
     }
 
-    /// Parses a cluster's version and rejects it if Muster does not support it. An untested minor
-    /// version is accepted with a warning.
+    /// Parses a cluster's version and rejects it if Muster does not support it. A minor version
+    /// that Muster has never run is accepted with a warning.
     pub fn parse_supported(text: &str) -> Result<(Self, Option<VersionWarning>), VersionError> {
         let version = Self::parse(text)?;
         if version.minor < OLDEST_MINOR {
             return Err(VersionError::TooOld(version));
         }
-        let was_tried = TESTED_MINORS.contains(&version.minor);
-        let warning = (!was_tried).then(|| VersionWarning::Untested(version.clone()));
+        let warning = match MinorVersion::known(version.minor) {
+            Some(row) => (!row.has_run).then_some(VersionWarning::NeverRun { minor: row.minor, read: row.source }),
+            None => Some(VersionWarning::Unknown(version.minor)),
+        };
         Ok((version, warning))
+    }
+
+    /// Returns the warning of [`Self::parse_supported`] as text, or `None` if it has none or fails.
+    pub fn support_warning(text: &str) -> Option<String> {
+        Self::parse_supported(text).ok()?.1.map(|warning| warning.to_string())
     }
 
     /// Returns the minor version, such as 36 for `v1.36.2`.
     pub fn minor(&self) -> u32 {
         self.minor
-    }
-
-    /// Checks whether the minor version is newer than [`NEWEST_MINOR`], so that Muster's schemas may
-    /// lack some of its fields.
-    pub fn is_unknown(&self) -> bool {
-        self.minor > NEWEST_MINOR
     }
 
     /// Checks whether both versions have the same minor and patch numbers. Pre-release and build

@@ -17,7 +17,7 @@ use muster_state::{
     record::{Cluster, ClusterSpec, Discovery, Node, Pool},
 };
 
-use crate::{context::OperationError, maintenance::rollout_plan::format_names};
+use crate::{clock::to_timestamp, context::OperationError, maintenance::rollout_plan::format_names};
 use muster_kubeadm::controller_rbac;
 
 /// Validates a cluster spec, then fills in defaults and normalises the endpoint.
@@ -202,10 +202,15 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
                 .into(),
         );
     }
-    if let Ok((_, Some(warning))) = KubernetesVersion::parse_supported(&cluster.spec.kubernetes.version) {
-        warnings.push(warning.to_string());
-    }
+    warnings.extend(version_warnings(&cluster.spec.kubernetes.version, now_ms));
     warnings
+}
+
+/// Returns warnings if Muster has never run the Kubernetes `version`, or if it has reached its end of
+/// life at `now_ms`, in Unix milliseconds.
+pub fn version_warnings(version: &str, now_ms: u64) -> impl Iterator<Item = String> {
+    let end_of_life = to_timestamp(now_ms).and_then(|now| muster_health::end_of_life_warning(version, now));
+    KubernetesVersion::support_warning(version).into_iter().chain(end_of_life)
 }
 
 /// Returns a warning if a Node that Muster cannot upgrade runs an older kubelet than the API

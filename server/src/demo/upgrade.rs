@@ -10,8 +10,8 @@ use muster_cli::{
 };
 use muster_model::{ClusterSpec, Role};
 use muster_proto::admin::v1::{
-    ClusterMaintenance, Kind, ListNodesRequest, Node, NodeRequest, RolloutOptions, UpgradeClusterRequest,
-    UpgradeRelease, WatchRequest, node_maintenance::Step, put::Item,
+    ClusterMaintenance, Kind, ListNodesRequest, Node, NodeRequest, UpgradeClusterRequest, UpgradeRelease, WatchRequest,
+    node_maintenance::Step, put::Item,
 };
 use tokio::time::{sleep, timeout};
 
@@ -120,7 +120,7 @@ impl Upgrade<'_> {
             request_id: request_id(),
             cluster: self.spec.name.clone(),
             releases: vec![UpgradeRelease { version: TARGET_VERSION.into(), ..UpgradeRelease::default() }],
-            options: Some(RolloutOptions { allow_unknown_version: true, ..RolloutOptions::default() }),
+            options: None,
         };
         let mut responses =
             self.session.call(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;

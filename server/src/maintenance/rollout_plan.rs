@@ -134,7 +134,7 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
         plan.maintenance_windows = cluster.spec.maintenance_windows_for(seconds(&plan.steps), state.wall_ms(now_ms));
     }
     if plan.disruptive {
-        plan.warnings = warnings::all(&inputs);
+        plan.warnings = warnings::all(&inputs, &plan.from);
         plan.blockers.extend(blockers::all(&inputs, &plan.from));
         if plan.is_repair {
             plan.waive_inspection();

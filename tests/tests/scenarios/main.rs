@@ -36,6 +36,7 @@ mod install;
 mod interactive_demo;
 mod jobs;
 mod kubectl;
+mod kubernetes_versions;
 mod lasting_access;
 mod machine_lifecycle;
 mod maintenance;

@@ -37,8 +37,7 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
     let (mut machines, lines) = form_cluster(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
     machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
     machines[1].report_fault(&fleet.servers[0], "OldEtcd=cp2 Blocks=w1 Fails=update-control-plane")?;
-    let begun =
-        fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--allow-unknown-version", "--yes", "--no-wait"])?;
+    let begun = fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--yes", "--no-wait"])?;
     let expected = ["upgrade etcd to 3.6.11 on cp1, cp2", "simulated/db", "the API is unavailable 6 times"];
     ensure!(begun.code == 0 && expected.iter().all(|text| begun.stderr.contains(text)), "{begun:?}");
 
@@ -90,12 +89,12 @@ fn refused_upgrade_lists_every_problem_that_blocks_it() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1", "w2"], 0)?;
     machines[0].report_fault(&fleet.servers[0], "Etcd=3.4.16 Unavailable=cp1")?;
-    let refused = fleet.muster(&["cluster", "upgrade", "prod", "--to", "v1.38.0", "--yes"])?;
+    let refused = fleet.muster(&["cluster", "upgrade", "prod", "--to", "v1.99.0", "--yes"])?;
     let reasons = ["--via v1.37.PATCH", "--allow-unknown-version", "etcd member cp1 runs 3.4.16", "not Ready: cp1"];
     ensure!(refused.code == 3 && reasons.iter().all(|text| refused.stderr.contains(text)), "{refused:?}");
     machines[0].report_fault(&fleet.servers[0], "")?;
     ensure!(fleet.muster(&["cluster", "upgrade", "--to", "v1.35.0", "--yes"])?.stderr.contains("cannot be downgraded"));
-    let plan = fleet.json(&["cluster", "upgrade", "--to", TO, "--allow-unknown-version", "--dry-run"])?;
+    let plan = fleet.json(&["cluster", "upgrade", "--to", TO, "--dry-run"])?;
     ensure!(plan["workers"] == 2 && plan["warnings"].to_string().contains("the API is unavailable 2 times"), "{plan}");
     ensure!(items(&fleet, &["get", "clusters"])?[0]["maintenance"].is_null(), "the upgrade has not started");
 
@@ -140,7 +139,7 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
     let before = record()?;
 
     plane.report_fault(&fleet.servers[0], &format!("Blocks={}", before["name"].as_str().context("no name")?))?;
-    fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--allow-unknown-version", "--yes", "--no-wait"])?;
+    fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--yes", "--no-wait"])?;
     fleet.wait_for_output(&["get", "nodes"], &["allows no eviction"])?;
     // Freeze the agent so that it cannot simulate the reboot, and loses power with the job still
     // open.

@@ -10,8 +10,11 @@ use std::sync::Mutex;
 use anyhow::{Context as _, Result, ensure};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use muster_agent::settings::{FileSettings, SAVED_SETTINGS_FILE};
+use muster_model::release::minor;
+use muster_model::release::versions::{EXAMPLE_RELEASE, MINOR_VERSIONS, MinorVersion, NEWEST_MINOR, Series};
 use muster_tests::repository::root;
 use muster_tests::{Server, Shell, binaries};
+use regex::Regex;
 
 /// The line that separates the handwritten start of a page from its generated rest.
 const MARKER: &str =
@@ -23,11 +26,20 @@ fn check_generated(page: &str, generated: &str) -> Result<()> {
     let current = fs::read_to_string(&path)?;
     let (handwritten, _) = current.split_once(MARKER).with_context(|| format!("docs/{page} lacks {MARKER}"))?;
     let expected = format!("{handwritten}{MARKER}\n{}\n", generated.trim());
-    if std::env::var_os("MUSTER_BLESS").is_some_and(|value| value == "1") {
+    check_content(&path, &current, &expected)
+}
+
+/// Checks that the `current` content of the file at `path` is `expected`, or writes that.
+fn check_content(path: &Path, current: &str, expected: &str) -> Result<()> {
+    if current != expected && std::env::var_os("MUSTER_BLESS").is_some_and(|value| value == "1") {
         return Ok(fs::write(path, expected)?);
     }
     let difference = current.lines().zip(expected.lines()).find(|(current, expected)| current != expected);
-    ensure!(current == expected, "docs/{page} is stale; MUSTER_BLESS=1 updates it. First difference: {difference:?}");
+    ensure!(
+        current == expected,
+        "{} is stale; MUSTER_BLESS=1 updates it. First difference: {difference:?}",
+        path.display()
+    );
     Ok(())
 }
 
@@ -160,6 +172,54 @@ fn getting_started_guide_matches_the_readme_quick_start() -> Result<()> {
     let section = readme.split("\n## ").find_map(|section| section.strip_prefix("Quick start\n"));
     let section = section.context("the README has no quick start")?;
     check_generated("getting-started/first-cluster.md", &section.replace("](docs/", "](../"))
+}
+
+#[test]
+fn support_matrix_has_the_table_of_kubernetes_versions() -> Result<()> {
+    let mut lines = vec![
+        "| Kubernetes | End of life | Read | Has run | Installs etcd | Oldest etcd | Oldest containerd |".to_owned(),
+        format!("|{}", " --- |".repeat(7)),
+    ];
+    for row in MINOR_VERSIONS.iter().rev() {
+        let MinorVersion { minor, end_of_life, source, .. } = row;
+        let (has_run, installs) = (if row.has_run { "yes" } else { "no" }, row.etcd.installs);
+        let limit = |oldest: Option<Series>| oldest.map_or("any".to_owned(), |series| series.to_string());
+        let (etcd, containerd) = (limit(row.oldest_etcd), limit(row.oldest_containerd));
+        lines
+            .push(format!("| 1.{minor} | {end_of_life} | {source} | {has_run} | {installs} | {etcd} | {containerd} |"));
+    }
+    check_generated("reference/support-matrix.md", &lines.join("\n"))
+}
+
+#[test]
+fn workflow_runs_the_three_newest_kubernetes_versions() -> Result<()> {
+    let expected = format!("minor: {:?}", [NEWEST_MINOR - 2, NEWEST_MINOR - 1, NEWEST_MINOR]);
+    let workflow = fs::read_to_string(root().join(".github/workflows/kubernetes.yml"))?;
+    ensure!(workflow.contains(&expected), "kubernetes.yml lacks `{expected}`");
+    Ok(())
+}
+
+#[test]
+fn readme_manual_and_examples_use_one_kubernetes_release_that_has_run() -> Result<()> {
+    let number = EXAMPLE_RELEASE.trim_start_matches('v');
+    let matrix = fs::read_to_string(root().join("docs/reference/support-matrix.md"))?;
+    let has_run = minor(EXAMPLE_RELEASE).and_then(MinorVersion::known).is_some_and(|row| row.has_run);
+    ensure!(has_run && matrix.contains(number), "the support matrix has no run of {EXAMPLE_RELEASE}");
+
+    let release = Regex::new(
+        r#"((?:--kubernetes(?:-version)? |--to |version: |version="?|bundle create |and kubelet )v?)1\.[2-9]\d\.\d+"#,
+    )?;
+    let mut paths = Vec::from(
+        ["README.md", "docs/reference/cluster-file.md", "server/cli/src/args/examples.txt"].map(|it| root().join(it)),
+    );
+    for directory in ["docs/clusters", "docs/provisioning", "examples", "examples/clusters"] {
+        paths.extend(files(directory)?.into_iter().filter(|path| path.is_file()));
+    }
+    for path in paths {
+        let current = fs::read_to_string(&path)?;
+        check_content(&path, &current, &release.replace_all(&current, format!("${{1}}{number}")))?;
+    }
+    Ok(())
 }
 
 #[test]

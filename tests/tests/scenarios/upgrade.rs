@@ -129,16 +129,7 @@ fn start_rollout(fleet: &Fleet) -> Result<Vec<Machine>> {
     }
     fleet.run_ok(&["wait", "cluster/busy", "--for", "control-planes=1,workers=6"])?;
     machines[0].report_fault(&fleet.servers[0], "Blocks=w1")?;
-    fleet.run_ok(&[
-        "cluster",
-        "upgrade",
-        "busy",
-        "--to",
-        "v1.37.0",
-        "--allow-unknown-version",
-        "--yes",
-        "--no-wait",
-    ])?;
+    fleet.run_ok(&["cluster", "upgrade", "busy", "--to", "v1.37.0", "--yes", "--no-wait"])?;
     Ok(machines)
 }
 

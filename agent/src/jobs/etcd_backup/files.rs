@@ -100,7 +100,8 @@ fn patches(host: &dyn Host, directory: &str) -> Result<Vec<String>, String> {
     }
     let names = host.files(directory).map_err(|error| format!("cannot read {directory}: {error}"))?;
     let is_patch = |name: &&String| {
-        let mut targets = PODS.iter().map(|pod| pod.name).chain(["kubeletconfiguration", "corednsdeployment"]);
+        let mut targets =
+            PODS.iter().map(|pod| pod.name).chain(["kubeletconfiguration", "corednsdeployment", "kubeproxydaemonset"]);
         let has_extension = matches!(name.rsplit_once('.'), Some((_, "yaml" | "json")));
         has_extension && targets.any(|target| name.starts_with(target))
     };

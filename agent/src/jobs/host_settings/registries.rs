@@ -10,6 +10,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_dial::Egress;
 use muster_model::Cause;
 use muster_model::host::{HostConfiguration, Registry, certificates, split_url};
+use muster_model::release::versions::Series;
 use muster_trust::{Anchor, Pin, VerifyError};
 use tokio::time::{Instant, timeout};
 
@@ -35,7 +36,7 @@ const WORKING_PULL_TIMEOUT: Duration = Duration::from_secs(10);
 const PULL_RETRY_TIME: Duration = Duration::from_secs(3);
 const ISSUER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The first containerd that sends a registry's headers to its token service too.
-const AUTHENTICATES_TOKENS: (u32, u32) = (2, 1);
+const AUTHENTICATES_TOKENS: Series = Series(2, 1);
 
 /// One URL from which containerd pulls.
 #[derive(PartialEq, Eq)]

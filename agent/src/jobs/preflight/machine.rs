@@ -1,6 +1,9 @@
 //! Checks for problems that kubeadm misses or explains poorly. Listing a check in the
 //! cluster file's `ignorePreflightErrors` downgrades it to a warning.
 
+use muster_model::configuration::difference::Component;
+use muster_model::release::{minor, versions::MinorVersion};
+
 use super::checks::{Checks, KUBELET_UNIT};
 use super::system;
 use crate::host::{EntryKind, Host};
@@ -16,20 +19,6 @@ const KUBELET_FILES: [&str; 3] = ["/etc/default/kubelet", "/etc/sysconfig/kubele
 
 /// The kubelet flags that determine the node's identity.
 const NODE_IDENTITY_FLAGS: [&str; 3] = ["hostname-override", "node-ip", "provider-id"];
-/// Kubelet flags that have been removed but that old guides still recommend. Since 1.27, the
-/// kubelet fails to start with any of them.
-const REMOVED_FLAGS: [&str; 10] = [
-    "allow-privileged",
-    "cadvisor-port",
-    "cni-bin-dir",
-    "cni-conf-dir",
-    "container-runtime",
-    "docker-endpoint",
-    "dynamic-config-dir",
-    "image-pull-progress-deadline",
-    "logtostderr",
-    "network-plugin",
-];
 
 /// The systemd services of Kubernetes distributions that run their own kubelet.
 const DISTRIBUTIONS: [&str; 7] =
@@ -228,10 +217,11 @@ impl Checks<'_> {
 
     pub(super) fn kubelet(&mut self) {
         let flags = self.kubelet_flags();
+        let installed = minor(&self.report.kubelet_version).unwrap_or_default();
         for (file, name, value) in &flags {
             let wanted = self.requirements.kubelet_flags.get(name);
             let is_known = self.requirements.role.is_some();
-            if REMOVED_FLAGS.contains(&name.as_str()) {
+            if MinorVersion::first_with(installed, |changes| changes.removes_flag(Component::Kubelet, name)).is_some() {
                 let seen = format!("{file} gives the kubelet --{name}, a removed flag that prevents it from starting");
                 self.find("KubeletFlag", true, &seen, "remove it");
             } else if NODE_IDENTITY_FLAGS.contains(&name.as_str())

@@ -112,11 +112,13 @@ impl Upgrade<'_> {
     }
 
     async fn package_problems(&self, programs: &[Program]) -> Vec<Problem> {
-        if self.uses_files() || programs.is_empty() {
-            return Vec::new();
+        let mut problems =
+            Vec::from_iter(problem(ProblemKind::Error, Box::pin(self.check_containerd_for_plan()).await));
+        if !self.uses_files() && !programs.is_empty() {
+            problems.extend(problem(ProblemKind::Error, self.check_packages(programs).await));
+            problems.extend(self.space_problem(PACKAGES_BYTES, 0));
         }
-        let unavailable = problem(ProblemKind::Error, self.check_packages(programs).await);
-        unavailable.into_iter().chain(self.space_problem(PACKAGES_BYTES, 0)).collect()
+        problems
     }
 
     fn space_problem(&self, download_bytes: u64, reserved: u64) -> Option<Problem> {

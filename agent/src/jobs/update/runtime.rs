@@ -2,6 +2,7 @@
 //! `update-kubelet` jobs both stage a [`RuntimeChange`] and then install it.
 
 mod config;
+mod version;
 
 use std::collections::BTreeMap;
 
@@ -169,11 +170,14 @@ impl Upgrade<'_> {
                 self.reporter.line(format!("[runtime] ignoring {}: the runtime is not from a bundle", file.name));
             } else if !self.is_in_place(file).await {
                 Box::pin(self.stage_component(component, file, &mut change)).await?;
+            } else if component.file == artifact::CONTAINERD {
+                self.check_installed_containerd().await?;
             }
         }
-        if change.source == Some(SoftwareSource::Packages) && self.target.software == change.source {
+        if self.uses_runtime_packages(runtime) {
             change.has_packages = Box::pin(self.stage_runtime_packages()).await?;
         }
+        Box::pin(self.check_next_containerd(runtime)).await?;
         if runtime != Runtime::Other {
             Box::pin(self.plan_config(repository, &mut change)).await?;
         }
@@ -233,6 +237,9 @@ impl Upgrade<'_> {
                     format!("{} from {} does not run ({why}): {fix}", file_name(program), file.name)
                 })
             })?;
+        }
+        if component.file == artifact::CONTAINERD {
+            self.check_staged_containerd(&file.name).await?;
         }
         // A large file is installed as a hard link, which does not flush its content.
         self.host.sync_dirs(&[STAGE]).map_err(write_failure(STAGE))?;
@@ -338,6 +345,8 @@ impl Upgrade<'_> {
         }
         if change.has_packages {
             Box::pin(self.install_runtime_packages()).await?;
+            // An excluded or locked package stays at its version, whatever the repositories offer.
+            self.check_installed_containerd().await?;
             self.write_runtime_config(change)?;
         }
         self.update_config_format().await?;

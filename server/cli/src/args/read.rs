@@ -29,7 +29,7 @@ pub struct WaitArgs {
     /// Condition to wait for, e.g. phase=Ready (node) or ready (cluster)
     ///
     /// For a node: phase=Ready. For a cluster: ready, control-planes=3,workers=40 or
-    /// version=v1.34.3. For both: condition=TYPE, which waits until that condition is healthy.
+    /// version=v1.36.3. For both: condition=TYPE, which waits until that condition is healthy.
     /// `ready` also waits until the cluster matches its cluster file. For the fleet: voters=3.
     #[arg(long = "for", value_parser = Condition::parse, value_name = "CONDITION")]
     pub condition: Condition,

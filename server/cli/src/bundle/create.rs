@@ -18,6 +18,7 @@ use flate2::read::MultiGzDecoder;
 use indicatif::HumanBytes;
 use muster_kubeadm::{addons::image::Reference, version::KubernetesVersion};
 use muster_model::artifact::{self, Artifact, ArtifactFile, ArtifactKind};
+use muster_model::release::versions::{Series, containerd_refusal};
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
@@ -41,7 +42,7 @@ const ARCHIVE_WINDOW_LOG: u32 = 27;
 #[derive(Debug, Clone, clap::Args)]
 #[group(id = "BundleCreateArgs")]
 pub struct Args {
-    /// Kubernetes version, such as v1.34.3
+    /// Kubernetes version, such as v1.36.3
     #[arg(value_name = "VERSION", value_parser = kubernetes_version)]
     kubernetes: KubernetesVersion,
     /// Write the bundle to this new file [default: bundle-VERSION-ARCH.tar]
@@ -109,6 +110,15 @@ impl Args {
         }
         Ok(())
     }
+
+    /// Refuses a containerd with which the bundle's kubelet would not start.
+    fn check_containerd(&self) -> Result<(), Failure> {
+        let containerd = Series::of(&self.containerd_version);
+        let Some(refusal) = containerd.and_then(|it| containerd_refusal(&self.kubernetes.to_string(), it)) else {
+            return Ok(());
+        };
+        Err(Failure::new(Exit::Invalid, refusal).with_next("choose a newer --containerd-version, or leave it out"))
+    }
 }
 
 /// A CPU architecture for which all of a bundle's projects publish releases.
@@ -164,6 +174,7 @@ pub(crate) fn run(args: &Args, environment: &Environment, console: &mut Console)
     let path = args.file.clone().unwrap_or_else(|| format!("bundle-{}-{}.tar", args.kubernetes, args.arch).into());
     let unwritable = |error: io::Error| failed(format!("cannot write {}: {error}", path.display()));
     args.check_mirrors()?;
+    args.check_containerd()?;
     new_file::ensure_absent(&path, "bundle")?;
     // An unwritable path must fail before the downloads, and an interrupted download must leave no file.
     drop(new_file::create_temp(&path).map_err(unwritable)?);

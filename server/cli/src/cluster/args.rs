@@ -157,7 +157,7 @@ pub struct CreateArgs {
     /// Stable control-plane endpoint, as host:port
     #[arg(long, value_name = "HOST:6443")]
     pub endpoint: String,
-    /// Kubernetes version, e.g. v1.36.2
+    /// Kubernetes version, e.g. v1.36.3
     #[arg(long, value_name = "VERSION")]
     pub kubernetes: String,
     /// Key algorithm: RSA-2048, RSA-3072, RSA-4096 or ECDSA-P256 [default: the server's setting,
@@ -207,7 +207,7 @@ pub struct ImportArgs {
     /// cluster]
     #[arg(long, value_name = "HOST:6443")]
     pub endpoint: Option<String>,
-    /// Kubernetes version, e.g. v1.36.2 [default with --kubeconfig: read from the cluster]
+    /// Kubernetes version, e.g. v1.36.3 [default with --kubeconfig: read from the cluster]
     #[arg(long, value_name = "VERSION")]
     pub kubernetes: Option<String>,
     /// CSR approval mode for joining nodes: muster, strict or auto [default with --kubeconfig:

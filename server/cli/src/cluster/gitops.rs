@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use muster_common::files::parent_dir;
-use muster_kubeadm::{cross_field_validation, subnets};
+use muster_kubeadm::{cross_field_validation, subnets, version::KubernetesVersion};
 use muster_model::{ClusterSpec, Pool, configuration::files::STORED_SOURCE};
 use muster_proto::admin::v1::FileContent;
 
@@ -61,6 +61,8 @@ pub(crate) fn validate(path: &Path, dirs: &SourceDirs, console: &mut Console) ->
     file::reject(&cross_field_validation::refusals(&spec, None), &text, &name)?;
     let mut warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(&spec));
     warnings.extend(addons.unwrap_or_default().warnings(&spec)?);
+    warnings.extend(KubernetesVersion::support_warning(&spec.kubernetes.version));
+    warnings.extend(muster_health::end_of_life_warning(&spec.kubernetes.version, console.now()));
     if console.is_human_readable() {
         warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
     }

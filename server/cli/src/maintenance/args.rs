@@ -37,7 +37,7 @@ pub enum MaintenanceCommand {
 pub struct UpgradeArgs {
     /// Cluster name or ID; optional if there is only one cluster
     pub name: Option<String>,
-    /// Target Kubernetes version, e.g. v1.34.3
+    /// Target Kubernetes version, e.g. v1.36.3
     #[arg(long, value_name = "VERSION")]
     pub to: String,
     /// Print the plan without changing anything

@@ -8,6 +8,7 @@ use muster_cli::etcd_backup::output::snapshot_summary;
 use muster_cli::maintenance::output::maintenance_lines;
 use muster_cli::show;
 use muster_model::Role;
+use muster_model::release::versions::EXAMPLE_RELEASE;
 use muster_proto::admin::v1::Cluster;
 
 use super::layout::{self, Section};
@@ -85,7 +86,7 @@ fn no_cluster() -> Markup {
     html! {
         div.empty {
             p { "There is no cluster yet. Create one:" }
-            (parts::command("muster cluster create NAME --endpoint HOST:6443 --kubernetes v1.36.2"))
+            (parts::command(&format!("muster cluster create NAME --endpoint HOST:6443 --kubernetes {EXAMPLE_RELEASE}")))
         }
     }
 }

@@ -6,13 +6,14 @@ pub use feature_gates::removed_gate_error;
 
 use muster_model::KubeadmFields;
 pub(crate) use muster_model::duration::go_duration;
+use muster_model::release::versions::{MINOR_VERSIONS, Source};
 use serde_json::{Map, Value};
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use super::schema::{self, Field, Shape};
 use crate::certs_secret::EtcdTopology;
 use crate::endpoint::DEFAULT_PORT;
-use crate::version::{ConfigApi, KubernetesVersion, NEWEST_MINOR};
+use crate::version::{ConfigApi, KubernetesVersion};
 
 /// The kubelet flag that sets the node's IP addresses.
 pub(super) const NODE_IP: &str = "node-ip";
@@ -184,11 +185,12 @@ impl Check<'_> {
     }
 
     fn unknown_field(&mut self, path: String, fields: &[Field], name: &str) {
+        let with_schemas = MINOR_VERSIONS.iter().rfind(|row| row.source == Source::Code).map_or(0, |row| row.minor);
         match fields.iter().find(|field| field.name.eq_ignore_ascii_case(name)) {
             Some(field) => self.problem(&path, format!("unknown field, did you mean {}?", field.name)),
-            None if self.version.is_unknown() => {
+            None if self.version.minor() > with_schemas => {
                 let reason = format!(
-                    "Muster knows only the fields of Kubernetes 1.{NEWEST_MINOR} and earlier, so it passes this one to \
+                    "Muster knows only the fields of Kubernetes 1.{with_schemas} and earlier, so it passes this one to \
                      kubeadm unchecked"
                 );
                 self.unknown.push(ExtraProblem { path, reason });

@@ -3,7 +3,13 @@
 
 use std::path::Path;
 
-use muster_model::{ClusterSpec, KubeadmFields, names::check_label};
+use muster_model::{
+    ClusterSpec, KubeadmFields,
+    configuration::difference::Component,
+    enums::SoftwareSource,
+    names::check_label,
+    release::versions::{MinorVersion, Series, containerd_refusal},
+};
 use serde_json::Value;
 
 use super::{Findings, Severity};
@@ -13,55 +19,20 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// Flags that Kubernetes has removed. A component fails to start if it is given one. Each entry
-/// holds the components, the first minor version without the flags, and the flag names.
-///
-/// Source: the Kubernetes changelogs. The flags up to 1.33 were confirmed to be absent in 1.33.
-const REMOVED: [(&[&str], u32, &[&str]); 10] = [
-    (&[API_SERVER], 24, &["address", "insecure-bind-address", "insecure-port", "port"]),
-    (&[API_SERVER], 25, &["basic-auth-file", "kubelet-https", "service-account-api-audiences"]),
-    (&[API_SERVER], 33, &["cloud-config", "cloud-provider", "experimental-encryption-provider-config"]),
-    (&[CONTROLLER_MANAGER, SCHEDULER], 24, &["address", "port", "policy-config-file"]),
-    (&[CONTROLLER_MANAGER], 27, &["experimental-cluster-signing-duration", "pod-eviction-timeout"]),
-    (
-        &[API_SERVER, CONTROLLER_MANAGER, SCHEDULER, KUBELETS[0], KUBELETS[1]],
-        26,
-        &["log-dir", "log-file", "logtostderr"],
-    ),
-    (&KUBELETS, 24, &["cni-bin-dir", "cni-conf-dir", "dynamic-config-dir", "network-plugin"]),
-    (&KUBELETS, 24, &["image-pull-progress-deadline"]),
-    (&KUBELETS, 27, &["container-runtime"]),
-    (&KUBELETS, 37, &CADVISOR_FLAGS),
+/// The settings that take flags, each with its component.
+const COMPONENTS: [(&str, Component); 5] = [
+    (API_SERVER, Component::ApiServer),
+    (CONTROLLER_MANAGER, Component::ControllerManager),
+    (SCHEDULER, Component::Scheduler),
+    (KUBELETS[0], Component::Kubelet),
+    (KUBELETS[1], Component::Kubelet),
 ];
 
-/// The flags of the kubelet's embedded cAdvisor, except for `housekeeping-interval`.
-const CADVISOR_FLAGS: [&str; 18] = [
-    "application-metrics-count-limit",
-    "boot-id-file",
-    "container-hints",
-    "containerd",
-    "containerd-namespace",
-    "enable-load-reader",
-    "event-storage-age-limit",
-    "event-storage-event-limit",
-    "global-housekeeping-interval",
-    "log-cadvisor-usage",
-    "machine-id-file",
-    "storage-driver-buffer-duration",
-    "storage-driver-db",
-    "storage-driver-host",
-    "storage-driver-password",
-    "storage-driver-secure",
-    "storage-driver-table",
-    "storage-driver-user",
-];
+/// The first etcd without `experimental-` flags.
+const NO_EXPERIMENTAL_FLAGS: Series = Series(3, 7);
 
-/// The first Kubernetes minor version whose default etcd, 3.7, has no `experimental-` flags.
-const NO_EXPERIMENTAL_ETCD_FLAGS: u32 = 37;
-
-/// Removed admission plugins, each with the first minor version without it.
-const REMOVED_PLUGINS: [(&str, u32); 3] =
-    [("PodSecurityPolicy", 25), ("SecurityContextDeny", 30), ("PersistentVolumeLabel", 31)];
+/// The containerd of Debian 13, which `software: packages` installs there.
+const DEBIAN_CONTAINERD: Series = Series(1, 7);
 
 /// The first Kubernetes minor version without in-tree cloud providers.
 const NO_CLOUD_PROVIDERS: u32 = 31;
@@ -83,6 +54,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     let fields = &spec.kubeadm;
     if let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) {
         check_removed_features(fields, version.minor(), found);
+        check_etcd_version(fields, version.minor(), found);
+        check_containerd_packages(spec, found);
         if version.has_vendor_suffix() && fields.cluster["imageRepository"].is_null() {
             let problem = "has a suffix, which kubeadm adds to image tags, but registry.k8s.io has no such images: set the \
                  vendor's registry in kubeadm.cluster.imageRepository";
@@ -105,25 +78,19 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
 }
 
 fn check_removed_features(fields: &KubeadmFields, minor: u32, found: &mut Findings) {
-    for (programs, since, names) in REMOVED.into_iter().filter(|(_, since, _)| *since <= minor) {
-        for flags in programs.iter().map(|program| Flags::for_component(fields, program)) {
-            for arg in flags.all.iter().filter(|arg| names.contains(&arg.name.as_str())) {
+    for (program, component) in COMPONENTS {
+        let flags = Flags::for_component(fields, program);
+        for arg in &flags.all {
+            if let Some(since) = MinorVersion::first_with(minor, |changes| changes.removes_flag(component, &arg.name)) {
                 let problem = format!("Kubernetes 1.{since} and later do not start with this flag: leave it out");
                 found.refuse(&flags.path_of(&arg.name), problem);
             }
         }
     }
-    if minor >= NO_EXPERIMENTAL_ETCD_FLAGS && at(fields, ETCD)["imageTag"].is_null() {
-        let flags = Flags::for_component(fields, ETCD);
-        for arg in flags.all.iter().filter(|arg| arg.name.starts_with("experimental-")) {
-            let problem = "etcd 3.7 has no experimental flags: use the flag without the prefix, or its feature gate";
-            found.refuse(&flags.path_of(&arg.name), problem);
-        }
-    }
     let flags = Flags::for_component(fields, API_SERVER);
     let enabled = "enable-admission-plugins";
-    for (plugin, since) in REMOVED_PLUGINS.into_iter().filter(|(_, since)| *since <= minor) {
-        if items(&flags, enabled).any(|name| name == plugin) {
+    for plugin in items(&flags, enabled) {
+        if let Some(since) = MinorVersion::first_with(minor, |it| it.removed_admission_plugins.contains(&plugin)) {
             found
                 .refuse(&flags.path_of(enabled), format!("{plugin} was removed in Kubernetes 1.{since}: leave it out"));
         }
@@ -133,6 +100,40 @@ fn check_removed_features(fields: &KubeadmFields, minor: u32, found: &mut Findin
             let problem =
                 format!("must be external: Kubernetes has no in-tree cloud providers since 1.{NO_CLOUD_PROVIDERS}");
             found.refuse(&flags.path_of("cloud-provider"), problem);
+        }
+    }
+}
+
+/// Checks the etcd that will run: the pinned one, or else kubeadm's.
+fn check_etcd_version(fields: &KubeadmFields, minor: u32, found: &mut Findings) {
+    let Some(row) = MinorVersion::applying_to(minor) else { return };
+    let pinned = at(fields, ETCD)["imageTag"].as_str().filter(|tag| !tag.is_empty());
+    let Some(etcd) = pinned.map_or(Some(row.etcd.installs), Series::of) else { return };
+    if let Some(oldest) = row.oldest_etcd.filter(|oldest| etcd < *oldest) {
+        let problem = format!("pins etcd {etcd}, but Kubernetes 1.{minor} needs {oldest} or later: leave it out");
+        found.refuse(&format!("{ETCD}.imageTag"), problem);
+    }
+    if etcd >= NO_EXPERIMENTAL_FLAGS {
+        let flags = Flags::for_component(fields, ETCD);
+        for arg in flags.all.iter().filter(|arg| arg.name.starts_with("experimental-")) {
+            let problem =
+                format!("etcd {etcd} has no experimental flags: use the flag without the prefix, or its feature gate");
+            found.refuse(&flags.path_of(&arg.name), problem);
+        }
+    }
+}
+
+/// Warns about pools whose distribution may have no containerd that the kubelet accepts. Only a
+/// machine can tell, and its agent then installs nothing.
+fn check_containerd_packages(spec: &ClusterSpec, found: &mut Findings) {
+    let Some(refusal) = containerd_refusal(&spec.kubernetes.version, DEBIAN_CONTAINERD) else { return };
+    for (index, pool) in spec.pools.iter().enumerate() {
+        if pool.install.software == Some(SoftwareSource::Packages) {
+            let problem = format!(
+                "{refusal}, and Debian 13 has {DEBIAN_CONTAINERD}: write bundle, unless the machines' repositories have \
+                 a newer one"
+            );
+            found.add(Severity::Warning, &format!("pools[{index}].install.software"), problem);
         }
     }
 }

@@ -355,6 +355,39 @@ fn flags_that_kubernetes_1_37_removed_are_rejected() {
     assert_eq!(["v1.36.2", "v1.37.0"].map(refused), [0, 2]);
 }
 
+fn refusals_by_version(fields: &str) -> [usize; 4] {
+    ["v1.34.3", "v1.35.6", "v1.36.2", "v1.37.0"]
+        .map(|version| refusals(&spec(&format!("kubernetes: {{ version: {version} }}, {fields}")), None).len())
+}
+
+#[test]
+fn flag_is_rejected_only_for_its_component_and_from_the_version_that_removed_it() {
+    let sandbox = "kubeadm: { init: { nodeRegistration: { kubeletExtraArgs: { pod-infra-container-image: a } } } }";
+    assert_eq!(refusals_by_version(sandbox), [0, 1, 1, 1]);
+    assert_eq!(refusals_by_version(&flags("controllerManager", "concurrent-service-syncs: 2")), [0, 0, 0, 1]);
+    assert_eq!(refusals_by_version(&flags("scheduler", "concurrent-service-syncs: 2")), [0; 4]);
+}
+
+#[test]
+fn pinned_etcd_is_checked_against_kubernetes_and_its_own_flags() {
+    let etcd = |fields: &str| format!("kubeadm: {{ cluster: {{ etcd: {{ local: {{ {fields} }} }} }} }}");
+    assert_eq!(refusals_by_version(&etcd("imageTag: 3.5.30-0")), [0, 0, 1, 1]);
+    for (tag, refused) in [("3.7.1-0", 1), ("3.6.11-0", 0), ("custom", 0)] {
+        let fields = format!("imageTag: {tag}, extraArgs: {{ experimental-compact-hash-check-enabled: true }}");
+        assert_eq!(refusals_by_version(&etcd(&fields)), [refused; 4], "{tag}");
+    }
+}
+
+#[test]
+fn containerd_from_packages_causes_a_warning_from_kubernetes_1_38_on() {
+    for (version, source, count) in [("v1.37.0", "packages", 0), ("v1.38.0", "packages", 1), ("v1.38.0", "bundle", 0)] {
+        let pool = format!("{{ name: w, role: worker, install: {{ software: {source} }} }}");
+        let spec = spec(&format!("kubernetes: {{ version: {version} }}, pools: [{pool}]"));
+        let found = warnings(&spec).into_iter().filter(|it| it.field == "spec.pools[0].install.software");
+        assert_eq!((found.count(), refusals(&spec, None)), (count, Vec::new()), "{version} {source}");
+    }
+}
+
 #[test]
 fn virtual_ip_is_refused_in_a_cluster_subnet_or_if_the_api_servers_do_not_listen_on_it() {
     let field = |address| format!("kubernetes: {{ virtualIP: {address} }}");

@@ -50,10 +50,10 @@ fn too_old_versions_are_rejected_and_untested_versions_cause_a_warning() {
     for tried in ["v1.29.0", "v1.33.4", "v1.36.9"] {
         assert_eq!(KubernetesVersion::parse_supported(tried).unwrap().1, None);
     }
-    for untried in ["v1.20.0", "v1.37.0"] {
-        let (version, warning) = KubernetesVersion::parse_supported(untried).unwrap();
-        assert_eq!(warning, Some(VersionWarning::Untested(version)));
-    }
+    let warning = |version| KubernetesVersion::parse_supported(version).unwrap().1.unwrap().to_string();
+    assert!(warning("v1.20.0").starts_with("Muster has never run Kubernetes 1.20"));
+    assert!(warning("v1.38.0").contains("knows only its changelog up to alpha.2"));
+    assert!(warning("v1.99.0").contains("does not know Kubernetes 1.99"));
 }
 
 #[test]
@@ -130,5 +130,5 @@ fn list_of_tested_kubernetes_versions_matches_the_documented_support_matrix() {
     let passed = rows.take_while(|line| line.starts_with('|')).filter(|row| row.contains("| yes |"));
     let minors: std::collections::BTreeSet<u32> =
         passed.filter_map(|row| row.split(['.', ' ']).nth(2)?.parse().ok()).collect();
-    assert_eq!(minors, super::TESTED_MINORS.iter().copied().collect());
+    assert_eq!(minors, MinorVersion::up_to(NEWEST_MINOR).filter(|row| row.has_run).map(|row| row.minor).collect());
 }

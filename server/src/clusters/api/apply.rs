@@ -352,6 +352,8 @@ async fn create(server: &Server, request: Request, params: ApplyClusterParams) -
         addons::api::check(&spec, &addons)?;
         // Only for a dry run: a created cluster reports these warnings in its status.
         notes.extend(warnings(server, &spec, None));
+        let of_version = spec::version_warnings(&spec.kubernetes.version, server.store.now_ms());
+        notes.extend(of_version.map(|warning| format!("warning: {warning}")));
         return Ok(Applied { cluster: None, outcome: Outcome::Created, changes, notes, plan: None });
     }
     let id = Box::pin(create_with_addons(server, &request, (spec, tokens), addons)).await?;

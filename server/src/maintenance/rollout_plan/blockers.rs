@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use muster_kubeadm::version::NEWEST_MINOR;
 use muster_kubeadm::{cluster_spec, cross_field_validation, version::KubernetesVersion};
 use muster_model::{
     claim,
     condition::{ClusterCondition, ConditionStatus},
     maintenance::upgrade::Inspection,
-    release::{EtcdVerdict, Release, VersionNumbers},
+    release::{EtcdVerdict, Release, VersionNumbers, versions::NEWEST_MINOR},
 };
 use muster_proto::{
     admin::v1::{Problem, problem::Kind},
@@ -65,13 +64,6 @@ fn settings(inputs: &Inputs<'_>, version: &str) -> Vec<Problem> {
         |what| Problem::of(Kind::SettingInvalid, what).with_fix(fix!["change the cluster file and apply it first"]);
     let mut all = Vec::from_iter(faults.iter().map(|fault| invalid(format!("{version} would fail with {fault}"))));
     all.extend(configuration::removed_gates(inputs, version));
-    // kubeadm 1.36 writes flags that etcd 3.5 rejects, whatever the image tag.
-    let pinned = spec.kubeadm.cluster["etcd"]["local"]["imageTag"].as_str().and_then(VersionNumbers::of);
-    if pinned.is_some_and(|etcd| etcd.minor < 6) && VersionNumbers::of(version).is_some_and(|it| it.minor >= 36) {
-        all.push(invalid(format!(
-            "{version} needs etcd 3.6, but spec.kubeadm.cluster.etcd.local.imageTag pins an older one"
-        )));
-    }
     all
 }
 

@@ -68,10 +68,14 @@ impl Fixture {
     }
 
     fn plan(&self, versions: &[&str]) -> RolloutPlan {
+        self.plan_at(versions, NOW_MS)
+    }
+
+    fn plan_at(&self, versions: &[&str], now_ms: u64) -> RolloutPlan {
         let releases = versions.iter().map(|it| Release { version: (*it).into(), files: Vec::new() }).collect();
         let request =
             StartRollout { cluster: CLUSTER.into(), from: OLD.into(), releases, options: self.options.clone() };
-        plan(&self.state, &self.cluster, &request, NOW_MS)
+        plan(&self.state, &self.cluster, &request, now_ms)
     }
 }
 
@@ -246,4 +250,48 @@ fn addon_that_kubeadm_has_not_installed_is_left_alone() {
     let plan = fixture.plan(&[NEW]);
     let is_named = |it: &Problem| it.kind() == ProblemKind::ComponentReplaced && it.what.contains("helm");
     assert!(plan.blockers.is_empty() && plan.warnings.iter().any(is_named), "{plan:?}");
+}
+
+#[test]
+fn known_version_that_has_never_run_causes_a_warning_and_an_unknown_one_is_blocked() {
+    let fixture = Fixture::new();
+    let plan = fixture.plan(&[NEW, "v1.37.4", "v1.38.0"]);
+    let never_run = plan.warnings.iter().filter(|it| it.what.contains("has never run"));
+    assert!(plan.blockers.is_empty() && never_run.count() == 2, "{plan:?}");
+    let blockers = fixture.plan(&["v1.99.0"]).blockers;
+    assert!(refusal(&blockers).contains("--allow-unknown-version"), "{blockers:?}");
+}
+
+#[test]
+fn plan_names_the_end_of_life_of_the_version_that_the_cluster_will_run() {
+    // 2027-03-16: the old version has ended, and the new one has not.
+    const LATER_MS: u64 = NOW_MS + 60 * 86_400_000;
+    let mut fixture = Fixture::new();
+    fixture.cluster.maintenance.inspection_ms = LATER_MS;
+    fixture.set_api_server_flag("event-ttl", "2h");
+    for (versions, count) in [(&[][..], 1), (&["v1.35.9"], 1), (&["v1.35.9", NEW], 0)] {
+        let plan = fixture.plan_at(versions, LATER_MS);
+        let ended = plan.warnings.iter().filter(|it| it.kind() == ProblemKind::EndOfLife);
+        assert!(plan.blockers.is_empty() && ended.count() == count, "{versions:?}: {plan:?}");
+    }
+}
+
+#[test]
+fn plan_names_the_machines_whose_containerd_is_too_old_for_the_version_after_the_target() {
+    let mut fixture = Fixture::new();
+    for (name, runtime) in NAMES.into_iter().zip(["containerd 1.7.24~ds1", "containerd 2.1.9", "cri-o 1.35.0"]) {
+        fixture.state.nodes.get_mut(&name.into()).unwrap().preflight.as_mut().unwrap().container_runtime =
+            runtime.into();
+    }
+    let warnings = |versions| refusal(&fixture.plan(versions).warnings);
+    assert!(!warnings(&[NEW]).contains("containerd"));
+    let named = warnings(&[NEW, "v1.37.4"]);
+    assert!(named.contains("1.38 needs containerd 2.0") && named.contains("on cp1 before"), "{named}");
+}
+
+#[test]
+fn upgrade_is_blocked_by_a_pinned_etcd_that_the_target_cannot_start() {
+    let mut fixture = Fixture::new();
+    fixture.cluster.spec.kubeadm.cluster = json!({ "etcd": { "local": { "imageTag": "3.5.30-0" } } });
+    assert_only_blocker(&fixture.plan(&[NEW]), "pins etcd 3.5");
 }

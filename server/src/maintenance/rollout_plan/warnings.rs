@@ -10,7 +10,10 @@ use muster_model::{
         drain::{BLOCKING_PODS_MAX, DrainOptions, Obstacle},
         upgrade::Inspection,
     },
-    release::{EtcdVerdict, VersionNumbers},
+    release::{
+        EtcdVerdict, VersionNumbers,
+        versions::{Series, containerd_refusal},
+    },
 };
 use muster_proto::{
     admin::v1::{Problem, problem::Kind},
@@ -19,11 +22,9 @@ use muster_proto::{
 use muster_state::record::Node;
 
 use super::{Inputs, check_warnings, configuration, count, format_names};
+use crate::clock::to_timestamp;
 
-/// The Kubernetes minor version whose kubelet is scheduled to drop support for containerd 1.x.
-const NEEDS_CONTAINERD_2: u32 = 38;
-
-pub(super) fn all(inputs: &Inputs<'_>) -> Vec<Problem> {
+pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<Problem> {
     let Inputs { cluster, request, .. } = inputs;
     let mut all = Vec::new();
     all.extend(api_downtime_warning(inputs));
@@ -43,9 +44,9 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<Problem> {
     } else if request.options.no_snapshot && !request.releases.is_empty() {
         all.push(Problem::of(Kind::NoRollback, "no etcd snapshot is taken, so the upgrade cannot be rolled back"));
     }
-    for (_, untried) in request.releases.iter().filter_map(|it| KubernetesVersion::parse_supported(&it.version).ok()) {
-        all.extend(untried.map(|warning| Problem::of(Kind::VersionUnsupported, warning.to_string())));
-    }
+    let never_run = request.releases.iter().filter_map(|it| KubernetesVersion::support_warning(&it.version));
+    all.extend(never_run.map(|warning| Problem::of(Kind::VersionUnsupported, warning)));
+    all.extend(end_of_life_warning(inputs, from));
     if cluster.maintenance.paused {
         let name = &cluster.spec.name;
         let fix = fix!["nothing begins before" => "muster cluster resume {name}"];
@@ -179,21 +180,25 @@ fn of_endpoint(inputs: &Inputs<'_>) -> Vec<Problem> {
     [order].into_iter().chain(others).chain(removed).chain(snapshots).collect()
 }
 
-/// Returns a warning that names the machines with containerd 1.x, if the upgrade reaches the last
-/// Kubernetes version that supports it, or a later one.
+/// Returns a warning if the version that the cluster has after the rollout has reached its end of life.
+fn end_of_life_warning(inputs: &Inputs<'_>, from: &str) -> Option<Problem> {
+    let version = inputs.request.releases.last().map_or(from, |last| &last.version);
+    let warning = muster_health::end_of_life_warning(version, to_timestamp(inputs.state.wall_ms(inputs.now_ms))?)?;
+    Some(Problem::of(Kind::EndOfLife, warning))
+}
+
+/// Returns a warning that names the machines whose containerd is too old for the minor version after
+/// the target. The machines themselves check the target.
 fn container_runtime_warning(inputs: &Inputs<'_>) -> Option<Problem> {
-    inputs.last().filter(|last| last.minor >= NEEDS_CONTAINERD_2 - 1)?;
-    let is_old =
-        |node: &&Node| node.preflight.as_ref().is_some_and(|it| it.container_runtime.starts_with("containerd 1."));
-    let names = format_names(inputs.nodes.iter().copied().filter(is_old).map(Node::label))?;
-    let what = format!(
-        "Kubernetes 1.{NEEDS_CONTAINERD_2} is scheduled to drop support for containerd 1.x, and Muster does not upgrade \
-         container runtimes"
-    );
-    Some(
-        Problem::of(Kind::VersionUnsupported, what)
-            .with_fix(fix!["install containerd 2 on {names} before that version"]),
-    )
+    let next = format!("v1.{}.0", inputs.last()?.minor.saturating_add(1));
+    let refusal = |node: &Node| {
+        let containerd = node.preflight.as_ref()?.container_runtime.strip_prefix("containerd ")?;
+        containerd_refusal(&next, Series::of(containerd)?)
+    };
+    let what = inputs.nodes.iter().find_map(|node| refusal(node))?;
+    let names = format_names(inputs.nodes.iter().filter(|node| refusal(node).is_some()).map(|node| node.label()))?;
+    let fix = fix!["upgrade containerd on {names} before that version, unless their install.software provides it"];
+    Some(Problem::of(Kind::VersionUnsupported, what).with_fix(fix))
 }
 
 /// Lists the Pods that will block the rollout's drains, with the option that unblocks each drain.

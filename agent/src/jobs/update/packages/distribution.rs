@@ -2,6 +2,7 @@
 //! and what the Kubernetes packages depend on.
 
 use muster_model::Cause;
+use muster_model::release::versions::Series;
 
 use super::{APT, CACHE, DEBIAN_VERSION, DNF_CACHE, Manager, NONINTERACTIVE_ENV};
 use crate::instruction::JobKind;
@@ -13,12 +14,19 @@ use crate::report::JobResult;
 
 const RUNTIME_PACKAGES: [&str; 2] = ["containerd", "runc"];
 
+/// Returns the newest version in the `lines` that start with `label`.
+fn newest_version(lines: &[String], label: &str) -> Option<Series> {
+    let labelled = lines.iter().filter(|line| line.trim_start().starts_with(label));
+    labelled.filter_map(|line| line.split_whitespace().find_map(Series::of)).max()
+}
+
 impl Upgrade<'_> {
     /// Downloads the runtime's packages, or their newer versions during an upgrade. Returns whether the
     /// package manager may have something to install.
     pub(in super::super) async fn stage_runtime_packages(&self) -> Result<bool, JobResult> {
         let is_complete = RUNTIME_PACKAGES.iter().all(|name| self.host.has_program(name));
-        if self.is_install() && is_complete && self.read_checkpoint(CHANGING).is_none() {
+        let has_finished = self.is_install() && is_complete && self.read_checkpoint(CHANGING).is_none();
+        if has_finished && self.check_installed_containerd().await.is_ok() {
             return Ok(false);
         }
         // A drained node installs what `prepare-update` has downloaded.
@@ -32,6 +40,27 @@ impl Upgrade<'_> {
             })?;
         }
         Ok(true)
+    }
+
+    /// Refreshes the lists from which [`Self::containerd_candidate`] answers.
+    pub(in super::super) async fn refresh_runtime_lists(&self) -> Result<(), JobResult> {
+        self.refresh_own_lists(self.manager(KUBEADM).await?).await
+    }
+
+    /// Returns the version of containerd that the package manager would install, or `None` if it names none.
+    pub(in super::super) async fn containerd_candidate(&self) -> Result<Option<Series>, JobResult> {
+        let (query, label) = match self.manager(KUBEADM).await? {
+            Manager::Apt if self.run("apt-mark", &["showhold"]).await?.iter().any(|held| held == "containerd") => {
+                (vec!["apt-cache", "policy"], "Installed:")
+            }
+            Manager::Apt => (vec!["apt-cache", "policy"], "Candidate:"),
+            Manager::Dnf(program) => (vec![program, "-y", "-q", "list"], "containerd."),
+            Manager::Zypper => (vec!["zypper", "--non-interactive", "info"], "Version"),
+        };
+        match self.run("env", &[&NONINTERACTIVE_ENV[..], &query, &["containerd"]].concat()).await {
+            Err(JobResult::Failed(_)) => Ok(None),
+            outcome => Ok(newest_version(&outcome?, label)),
+        }
     }
 
     pub(in super::super) async fn install_runtime_packages(&self) -> Result<(), JobResult> {
@@ -147,5 +176,23 @@ impl Upgrade<'_> {
             self.run("apt-mark", &[&["hold"], &binaries::ALL.map(|program| program.name)[..]].concat()).await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn candidate_is_read_from_the_output_of_each_package_manager() {
+        let apt =
+            "containerd:\n  Installed: 1.6.20~ds1-1\n  Candidate: 1.7.24~ds1-6\n  Version table:\n     2.1.9+ds1-1 100";
+        let dnf =
+            "Installed packages\ncontainerd.x86_64 1.6.20-1 @System\nAvailable packages\ncontainerd.x86_64 1.7.24-1 os";
+        let zypper = "Name           : containerd\nVersion        : 1.7.24-1\nInstalled Size : 90.1 MiB";
+        for (output, label) in [(apt, "Candidate:"), (dnf, "containerd."), (zypper, "Version")] {
+            let lines: Vec<String> = output.lines().map(str::to_owned).collect();
+            assert_eq!(newest_version(&lines, label), Some(Series(1, 7)), "{output}");
+        }
     }
 }

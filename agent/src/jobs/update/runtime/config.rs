@@ -1,12 +1,11 @@
 //! Generates containerd's configuration, and checks an unmanaged one.
 
 use muster_model::Cause;
-use muster_model::release::VersionNumbers;
 use muster_model::release::minor;
+use muster_model::release::versions::Series;
 use serde_json::Value;
 
 use super::{CNI_DIR, Runtime, RuntimeChange, SOCKET, STAGED_CONTAINERD};
-use crate::host::commands::first_line;
 use crate::host::content::read_text;
 use crate::host::{Host, ImageState};
 use crate::jobs::update::Upgrade;
@@ -157,15 +156,6 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// Returns the major and minor version of the installed containerd.
-    pub(in crate::jobs) async fn containerd_version(&self) -> Option<(u32, u32)> {
-        let line = first_line(self.host, "containerd", &["--version"]).await;
-        // Debian's versions, such as 1.7.24~ds1, are not semantic.
-        let version =
-            line.split_whitespace().find_map(|word| VersionNumbers::of(word.split(['~', '-', '+']).next()?))?;
-        Some((version.major, version.minor))
-    }
-
     /// Returns the format for the installed containerd. It follows the drop-ins, because containerd 2.1.9
     /// discards the CRI settings of files whose versions differ.
     async fn config_format(&self) -> Format {
@@ -175,8 +165,8 @@ impl Upgrade<'_> {
                 .is_ok_and(|it: Value| it["version"] == 2)
         });
         match self.containerd_version().await.filter(|_| !has_version_2) {
-            Some((2, 0)) => Format::Version3,
-            Some((2.., _)) => Format::Version3WithBinDirs,
+            Some(Series(2, 0)) => Format::Version3,
+            Some(Series(2.., _)) => Format::Version3WithBinDirs,
             Some(_) | None => Format::Version2,
         }
     }

@@ -378,6 +378,78 @@ async fn upgrade_from_packages_restarts_containerd_only_for_a_newer_package() {
     }
 }
 
+/// The first Kubernetes release that refuses containerd 1.
+const STRICT: &str = "v1.38.0";
+
+/// Returns a target of [`STRICT`] from packages, and gives the machine its Kubernetes binaries.
+fn mk_strict_packages(host: &Scripted) -> Target {
+    for name in ["kubeadm", "kubelet", "kubectl"] {
+        host.world().write(&format!("/usr/bin/{name}"), STRICT);
+        host.world().write(&format!("/packages/{name}"), STRICT);
+    }
+    Target { version: STRICT.to_owned(), software: Some(SoftwareSource::Packages), ..Target::default() }
+}
+
+#[tokio::test(start_paused = true)]
+async fn installation_changes_nothing_if_the_kubelet_would_refuse_its_containerd() {
+    type Arrange = fn(&Scripted) -> Target;
+    let cases: [(Arrange, &str); 3] = [
+        (|_| mk_bundle(STRICT, "1.7.24"), "containerd.tar.gz has 1.7"),
+        (mk_strict_packages, "the package manager has 1.7"),
+        (
+            |host| {
+                add_containerd(host, WORKING_CONFIG);
+                host.world().write("/usr/bin/containerd", "1.7.24");
+                mk_bundle(STRICT, "2.1.9")
+            },
+            "this machine has 1.7",
+        ),
+    ];
+    for (arrange, words) in cases {
+        let host = mk_stock_machine();
+        host.world().stock().package = "1.7.24";
+        let target = arrange(&host);
+        let before = system_files(&host);
+        let failure = execute(&host, InstallSoftware, &target).await.unwrap_err();
+        assert!(failure.message.contains(&format!("needs containerd 2.0 or later, but {words}")), "{failure:?}");
+        assert_eq!(system_files(&host), before, "{words}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn installation_replaces_its_own_containerd_package_if_the_kubelet_would_refuse_it() {
+    let host = mk_stock_machine();
+    let earlier = Target { version: NEW.to_owned(), software: Some(SoftwareSource::Packages), ..Target::default() };
+    host.world().stock().package = "1.7.24";
+    execute(&host, InstallSoftware, &earlier).await.unwrap();
+    host.world().stock().package = "2.1.9";
+    execute(&host, InstallSoftware, &mk_strict_packages(&host)).await.unwrap();
+    assert_eq!(running_containerd(&host).as_deref(), Some("2.1.9"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn update_check_reports_a_containerd_that_the_upgrade_would_leave_too_old() {
+    let earlier = Target { version: NEW.to_owned(), software: Some(SoftwareSource::Packages), ..Target::default() };
+    for (package, held, is_refused) in
+        [("1.7.24", None, true), ("2.1.9", None, false), ("2.1.9", Some("containerd"), true)]
+    {
+        let host = mk_joined_worker(&earlier).await;
+        host.world().write("/usr/bin/containerd", "1.7.24");
+        host.world().stock().package = package;
+        host.world().held.extend(held.map(str::to_owned));
+        let outcome = execute(&host, JobKind::CheckUpdate, &mk_strict_packages(&host)).await;
+        let is_named = outcome.as_ref().is_err_and(|it| it.message.contains("the package manager has 1.7"));
+        assert_eq!(is_named, is_refused, "{package} {held:?}: {outcome:?}");
+    }
+    let host = mk_joined_worker(&mk_bundle(OLD, "1.7.24")).await;
+    let mut target = mk_bundle(STRICT, "2.1.9");
+    let outcome = execute(&host, JobKind::CheckUpdate, &target).await;
+    assert!(!outcome.as_ref().is_err_and(|it| it.message.contains("needs containerd")), "{outcome:?}");
+    target.files.retain(|file| file.name != artifact::CONTAINERD);
+    let failure = execute(&host, JobKind::CheckUpdate, &target).await.unwrap_err();
+    assert!(failure.message.contains("this machine has 1.7"), "{failure:?}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn update_check_uses_the_declared_sizes_of_files_on_the_servers() {
     let (host, mut target) = (mk_joined_worker(&mk_bundle(OLD, "1.7")).await, mk_bundle(NEW, "2.1"));

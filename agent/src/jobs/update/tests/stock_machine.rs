@@ -95,6 +95,11 @@ impl World {
             _ if version == "foreign" => return Some(Err("Exec format error".to_owned())),
             ("kubeadm", ["config", "images", ..]) if version == OLD => output += "r/pause:2",
             ("containerd", ["config", "dump"]) => output = self.file(CONFIG),
+            ("containerd", ["--version"]) => output = format!("containerd github.com/containerd/containerd {version}"),
+            ("env", [.., "policy", "containerd"]) => {
+                let installed = self.file("/usr/bin/containerd");
+                output = format!("containerd:\n  Installed: {installed}-6\n  Candidate: {}-6", self.stock().package);
+            }
             ("tar", [_, "-xzf" | "-xf", archive, "-C", directory]) => self.extract(archive, directory),
             ("tar", ["-xOf", archive, _]) => {
                 let entry = |name| json!({ "annotations": { "io.containerd.image.name": name } });

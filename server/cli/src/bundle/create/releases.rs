@@ -7,7 +7,7 @@ use super::{Architecture, Args, failed};
 use crate::exit::{Exit, Failure};
 
 /// The default containerd, from the long-term support series.
-pub(super) const CONTAINERD_VERSION: &str = "2.3.4";
+pub(super) const CONTAINERD_VERSION: &str = "2.3.9";
 /// The default runc.
 pub(super) const RUNC_VERSION: &str = "1.4.3";
 /// The default CNI plugins.

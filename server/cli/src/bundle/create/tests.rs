@@ -47,6 +47,16 @@ fn release_urls_follow_the_upstream_layout() {
 }
 
 #[test]
+fn containerd_that_the_kubelet_refuses_is_rejected_and_the_default_suits_every_version() {
+    let check = |line: &str| parse(line).unwrap().check_containerd().map_err(|failure| failure.message);
+    assert_eq!(check("v1.37.4 --containerd-version 1.7.24"), Ok(()));
+    assert!(check("v1.38.0 --containerd-version 1.7.24").unwrap_err().contains("needs containerd 2.0"));
+    for row in muster_model::release::versions::MINOR_VERSIONS {
+        assert_eq!(check(&format!("v1.{}.0", row.minor)), Ok(()));
+    }
+}
+
+#[test]
 fn checksum_is_read_from_each_published_format() {
     let runc = &Release::all(&parse("v1.34.3").unwrap())[5];
     let (own, other) = ("a".repeat(64), "b".repeat(64));

@@ -26,7 +26,8 @@ pub(crate) fn status_exit(status: &Status, verdict: &Verdict) -> Exit {
     }
 }
 
-/// Formats the health summary, followed by each problem with its reason, effects and fix.
+/// Formats the health summary, followed by each problem with its reason, effects and fix, and by
+/// the Kubernetes versions that have reached their end of life.
 pub(crate) fn verdict_text(verdict: &Verdict) -> String {
     let mut lines = vec![verdict.sentence.clone()];
     for problem in verdict.problems.iter().take(PROBLEMS_SHOWN) {
@@ -44,6 +45,10 @@ pub(crate) fn verdict_text(verdict: &Verdict) -> String {
     }
     if verdict.problems.len() > PROBLEMS_SHOWN {
         lines.push(format!("\n* and {} more: muster doctor", verdict.problems.len() - PROBLEMS_SHOWN));
+    }
+    if !verdict.end_of_life.is_empty() {
+        lines.push(String::new());
+        lines.extend(verdict.end_of_life.iter().map(|line| format!("note: {line}")));
     }
     lines.join("\n") + "\n"
 }

@@ -353,17 +353,25 @@ fn kubelet_fields_with_wrong_type_are_rejected() {
 #[test]
 fn unknown_fields_are_accepted_only_for_a_version_newer_than_the_schemas() {
     let extra = json!({ "cluster": { "dns": { "future": 1 } }, "kubelet": { "future": {} }, "proxy": { "future": 1 } });
-    let next = format!("v1.{}.0", NEWEST_MINOR + 1);
+    let next = "v1.37.0";
     assert_eq!(problems("v1.36.2", extra.clone()).len(), 3);
-    assert_eq!(problems(&next, extra.clone()), [""; 0]);
-    let unknown = unknown_fields(&KubernetesVersion::parse(&next).unwrap(), &serde_json::from_value(extra).unwrap());
+    assert_eq!(problems(next, extra.clone()), [""; 0]);
+    let unknown = unknown_fields(&KubernetesVersion::parse(next).unwrap(), &serde_json::from_value(extra).unwrap());
     let paths: Vec<&str> = unknown.iter().map(|field| field.path.as_str()).collect();
     assert_eq!(paths, ["cluster.dns.future", "kubelet.future", "proxy.future"]);
-    assert_eq!(problems(&next, json!({ "init": { "dryrun": true } })).len(), 1, "a known field in the wrong case");
+    assert_eq!(problems(next, json!({ "init": { "dryrun": true } })).len(), 1, "a known field in the wrong case");
 }
 
 #[test]
 fn kubeadm_1_37_rejects_only_the_feature_gates_that_are_known_to_be_removed() {
     let errors = |name: &str| problems("v1.37.0", json!({ "cluster": { "featureGates": { name: true } } })).len();
     assert_eq!(["PublicKeysECDSA", "NodeLocalCRISocket", "RootlessControlPlane", "Future"].map(errors), [1, 1, 0, 0]);
+}
+
+#[test]
+fn feature_gates_are_rejected_from_the_version_that_removed_them() {
+    for (name, errors) in [("SidecarContainers", [0, 1, 1, 1]), ("DynamicResourceAllocation", [0, 0, 1, 1])] {
+        let count = |version| problems(version, json!({ "kubelet": { "featureGates": { name: true } } })).len();
+        assert_eq!(["v1.36.2", "v1.37.0", "v1.38.0", "v1.99.0"].map(count), errors, "{name}");
+    }
 }
