@@ -32,17 +32,22 @@
 #
 # Kubernetes comes from conda-forge, verified by prepare/conda-forge.sha256, and etcd from Debian.
 # Binaries in $PROGRAMS/VERSION/ replace them: all seven of Kubernetes, etcd, or etcdutl.
+# A version that is not listed there, or any with OFFICIAL=1, gets the official releases of Kubernetes, etcd, CoreDNS and containerd,
+# from $KUBERNETES_MIRROR and $GITHUB_MIRROR. $LAB_DIR replaces target/lab.
 # A stage is skipped if it was built from the same recipe.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
-mkdir -p "$TOP/target/lab"
-LAB=$(realpath "$TOP/target/lab") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
+LAB=${LAB_DIR:-$TOP/target/lab}
+mkdir -p "$LAB"
+LAB=$(realpath "$LAB") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source=tests/common.sh
 . "$TOP/tests/common.sh"
 # shellcheck source=tests/lab/prepare/debian.sh
 . "$PARTS/debian.sh"
 # shellcheck source=tests/lab/prepare/conda-forge.sh
 . "$PARTS/conda-forge.sh"
+# shellcheck source=tests/lab/prepare/official.sh
+. "$PARTS/official.sh"
 # shellcheck source=tests/lab/prepare/mirror.sh
 . "$PARTS/mirror.sh"
 # shellcheck source=tests/lab/prepare/rpm.sh
@@ -157,7 +162,9 @@ build_provided_binaries() {
 stage_binaries() {
   local provided
   provided=$(list_provided)
-  if [ -n "$provided" ]; then
+  if is_official; then
+    stage "$VERSION/bin" build_official_binaries "$(default_containerd)" "$(declare -f download from_github official_etcd etcd_before)"
+  elif [ -n "$provided" ]; then
     stage "$VERSION/bin" build_provided_binaries "$(built debian tools)" "$provided" "$(declare -f build_binaries)"
   elif was_provided kubeadm && ! grep -qF "kubernetes-server-$VERSION-" "$PARTS/conda-forge.sha256"; then
     # No download can replace these binaries, so they stay.
@@ -307,14 +314,20 @@ stage tools build_tools "$RELEASE" "$NEXT_RELEASE"
 for VERSION in "${@#v}"; do
   stage_binaries
   stage "$VERSION/apt" build_apt "$(built "$VERSION/bin")" "$(digest packages)"
-  if was_provided etcd; then
+  if is_official; then
+    stage "$VERSION/images" build_official_images "$(built debian tools "$VERSION/bin")" "$(digest images)" "$(declare -f build_images)"
+  elif was_provided etcd; then
     stage "$VERSION/images" build_images_with_provided_etcd "$(built "$VERSION/bin")" "$(digest images)" "$(declare -f build_images)"
   else
     stage "$VERSION/images" build_images "$(built "$VERSION/bin")" "$(digest images)"
   fi
   REGISTRY=$(sed -n '1s|/.*||p' "$LAB/$VERSION/images/names")
   stage tls build_tls "$REGISTRY"
-  stage "$VERSION/root" build_root "$(built tls "$VERSION/apt")" "$(digest root crictl)"
+  if is_official; then
+    stage "$VERSION/root" build_official_root "$(built debian tls "$VERSION/apt")" "$(digest root crictl)" "$(declare -f build_root)"
+  else
+    stage "$VERSION/root" build_root "$(built tls "$VERSION/apt")" "$(digest root crictl)"
+  fi
   [ -n "$MIRROR" ] || continue
   stage plain build_plain "$(built debian tls)" "$(digest root)" "$(declare -f build_root)"
   stage runtime build_runtime "$(built debian)" "$NEXT_RELEASE" "$(digest mirror.sh)"

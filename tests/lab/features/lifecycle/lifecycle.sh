@@ -1,13 +1,13 @@
 #!/bin/bash
-# lifecycle.sh: takes one cluster of 2 control planes and a worker through its life. CI runs it. Requires root.
+# lifecycle.sh [FROM TO]: takes one cluster of 2 control planes and a worker through its life. CI runs it. Requires root.
 #
 #   1. The second control plane's agent and kubeadm are killed while its etcd member joins.
 #   2. An API server flag and a kubelet setting are rolled out.
-#   3. Kubernetes is upgraded from 1.33.4 to 1.34.3.
+#   3. Kubernetes is upgraded from FROM to TO, by default from 1.33.4 to 1.34.3.
 #   4. The second control plane is removed.
 #   5. The first one is destroyed, and the cluster is restored from a snapshot on the removed machine.
 set -euo pipefail
-K8S_LAB=$(dirname "$0")/../../../../target/lab/1.33.4 TO=1.34.3
+K8S_LAB=$(dirname "$0")/../../../../target/lab/${1:-1.33.4} TO=${2:-1.34.3}
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/../../lab.sh"
 # shellcheck source=tests/lab/upgrade/parts.sh
