@@ -275,6 +275,11 @@ pub trait Host: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Sets the mode of a regular file to 0600. Does nothing if `path` is missing or a symlink.
+    fn make_file_private(&self, _path: &str) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Deletes a file, or a directory recursively. A missing path is not an error.
     fn remove_all(&self, path: &str) -> io::Result<()> {
         self.entries(path)?.iter().try_for_each(|entry| self.remove_all(&format!("{path}/{}", entry.name)))?;

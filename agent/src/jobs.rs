@@ -17,6 +17,7 @@ mod kubelet_restart;
 pub(crate) mod os_install;
 mod os_updates;
 mod patch;
+pub(crate) mod permissions;
 mod preflight;
 pub(crate) mod reboot;
 mod removal;

@@ -314,12 +314,15 @@ check_longest_outage() { # PROBE SECONDS [SINCE]
 }
 
 # Checks the final state without asking Muster: Nodes, versions, etcd's members, DNS, a Service and every acknowledged write.
-# EXTERNAL_ETCD=1 is for control planes without etcd.
+# EXTERNAL_ETCD=1 is for control planes without etcd, and API_TOKEN for API servers that hide their version from anonymous clients.
 verify_cluster() ( # CONTROL-PLANES WORKERS [VERSION]
   local version=${3:-$KUBERNETES} nodes=$(($1 + $2)) addresses address
   section "verify the cluster"
   node_summary() { kubectl get nodes --no-headers | awk -v version="$version" '$2 ~ /^Ready/ && $5 == version { ready++ } END { print ready + 0 "/" NR }'; }
-  api_version() { in_lab curl -skf -m 5 "https://$1:6443/readyz" -o /dev/null && in_lab curl -sk -m 5 "https://$1:6443/version" | jq -r .gitVersion; }
+  api_version() {
+    in_lab curl -skf -m 5 "https://$1:6443/readyz" -o /dev/null &&
+      in_lab curl -sk -m 5 ${API_TOKEN:+--oauth2-bearer "$API_TOKEN"} "https://$1:6443/version" | jq -r .gitVersion
+  }
   voters() { etcdctl member list | awk -F', ' '{ print $2 == "started" && $6 == "false" ? $4 : "learner " $4 }' | sort | xargs; }
   check_eventually 180 "all Nodes are Ready at $version" "$nodes/$nodes" node_summary
   mapfile -t addresses < <(kubectl get nodes -l node-role.kubernetes.io/control-plane -o json | jq -r '.items[].status.addresses[0].address' | sort)

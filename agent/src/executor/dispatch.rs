@@ -8,7 +8,7 @@ use crate::instruction::{JobKind, Mode};
 use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::{Kubeadm, cni_state, kubelet_certificate, resolver};
 use crate::jobs::virtual_ip::{self, preflight};
-use crate::jobs::{Job, JobReporter, etcd_backup, failed, host_settings, os_install, update};
+use crate::jobs::{Job, JobReporter, etcd_backup, failed, host_settings, os_install, permissions, update};
 use crate::report::{JobResult, Observations};
 
 /// Returns the IDs of the static Pods' processes. Returns `None` on a worker, and if a Pod has no process.
@@ -49,6 +49,9 @@ impl Kubeadm {
                 failed(Cause::Unknown, format!("{kind} has ended without observing its effect: report this as a bug"))
             }
             JobResult::Succeeded(seen) => {
+                if permissions::may_be_changed_by(kind) {
+                    Box::pin(permissions::restrict(host, reporter)).await;
+                }
                 seen.effect.into_iter().for_each(|effect| reporter.line(format!("[observe] {effect}")));
                 let kept_static_pods = pods_before.is_some() && pods_before == control_plane_processes(host);
                 JobResult::Succeeded(Observations { kept_static_pods, ..seen })

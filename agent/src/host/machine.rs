@@ -202,6 +202,14 @@ impl Host for RealHost {
         files::make_directory(&self.resolve_for_write(path)?, 0o700)
     }
 
+    fn make_file_private(&self, path: &str) -> io::Result<()> {
+        let is_shared = |meta: fs::Metadata| meta.is_file() && meta.permissions().mode() & 0o077 != 0;
+        if !fs::symlink_metadata(self.resolve(path)).is_ok_and(is_shared) {
+            return Ok(());
+        }
+        fs::set_permissions(self.resolve_for_write(path)?, fs::Permissions::from_mode(0o600))
+    }
+
     fn remove_all(&self, path: &str) -> io::Result<()> {
         files::remove_all(&self.resolve(path))
     }

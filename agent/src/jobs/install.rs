@@ -16,9 +16,12 @@ use crate::jobs::{Job, JobReporter, done, failed, write_failure};
 use crate::report::{JobResult, Observations};
 
 /// The directory of the units that the agent writes.
-const UNIT_DIR: &str = "/etc/systemd/system";
+pub(super) const UNIT_DIR: &str = "/etc/systemd/system";
 /// The directories of the units that packages and other installers provide.
-const VENDOR_UNIT_DIRS: [&str; 3] = ["/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
+pub(super) const VENDOR_UNIT_DIRS: [&str; 3] =
+    ["/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
+/// The kubelet's unit and kubeadm's drop-in, relative to a directory of units.
+pub(super) const KUBELET_UNITS: [&str; 2] = ["kubelet.service", "kubelet.service.d/10-kubeadm.conf"];
 /// The directories that Pods or other users read. The agent's umask would make them private.
 const SHARED_DIRS: [&str; 3] = [CNI_DIR, "/etc/kubernetes/manifests", "/etc/systemd/system/kubelet.service.d"];
 
@@ -176,9 +179,7 @@ impl Upgrade<'_> {
     /// Writes those of the kubelet's unit files that no package provides.
     fn write_kubelet_units(&self) -> Result<(), JobResult> {
         let path = self.installed_path(KUBELET);
-        let units =
-            [("kubelet.service", kubelet_unit(&path)), ("kubelet.service.d/10-kubeadm.conf", kubeadm_drop_in(&path))];
-        for (name, body) in units {
+        for (name, body) in KUBELET_UNITS.into_iter().zip([kubelet_unit(&path), kubeadm_drop_in(&path)]) {
             if !VENDOR_UNIT_DIRS.iter().any(|directory| self.host.exists(&format!("{directory}/{name}"))) {
                 self.write_generated(&format!("{UNIT_DIR}/{name}"), &body)?;
             }

@@ -1,4 +1,4 @@
-# The API server's audit policy for ../clusters/audit-logging.yaml. The first matching rule applies.
+# The API server's audit policy for ../audit-logging.yaml and ../hardened.yaml. The first matching rule applies.
 apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]

@@ -119,6 +119,12 @@ published_endpoints() {
     { kubectl -n kube-public get configmap cluster-info -o 'jsonpath={.data.kubeconfig}'; config_map kube-proxy; } | sed -n 's|^ *server: https://||p'
   } | xargs
 }
+# Checks the modes and the owner that the CIS benchmark requires. The control plane must have the account etcd.
+check_permissions() { # CONTROL-PLANE WORKER
+  local name files=(/usr/lib/systemd/system/kubelet.service{,.d/10-kubeadm.conf} "$KUBELET_CONFIG")
+  check "etcd's directory on $1 belongs to etcd" "$(node exec "$1" stat -c '%U:%G %a' /var/lib/etcd)" "etcd:etcd 700"
+  for name; do check "the kubelet's files on $name are private" "$(node exec "$name" stat -c %a "${files[@]}" | xargs)" "600 600 600"; done
+}
 # Prints the PIDs of the kubelet, kube-proxy and the static Pods.
 processes() { local name; for name; do node exec "$name" pgrep '^(etcd|kube-|kubelet)'; done | xargs; } # NODE…
 create_secret() { retry 30 kubectl create secret generic "$1" --from-literal "name=$1"; }               # NAME

@@ -234,10 +234,31 @@ fn docs_table_of_contents_lists_every_decision_record() -> Result<()> {
     check_generated("SUMMARY.md", &list)
 }
 
+/// Copies the example cluster files into `directory`, and returns their paths. Adds the encryption key
+/// that users generate for `hardened.yaml`.
+pub(crate) fn copy_example_clusters(directory: &Path) -> Result<Vec<PathBuf>> {
+    let copy = |path: &PathBuf| -> Result<PathBuf> {
+        let target = directory.join(path.strip_prefix(root().join("examples/clusters"))?);
+        fs::copy(path, &target)?;
+        Ok(target)
+    };
+    fs::create_dir(directory.join("files"))?;
+    for path in files("examples/clusters/files")? {
+        copy(&path)?;
+    }
+    let encryption = format!(
+        "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n\
+         resources: [{{ resources: [secrets], providers: [{{ secretbox: {{ keys: [{{ name: key1, secret: {}= }}] }} }}] }}]\n",
+        "A".repeat(43)
+    );
+    fs::write(directory.join("files/encryption.yaml"), encryption)?;
+    files("examples/clusters")?.iter().filter(|path| path.is_file()).map(copy).collect()
+}
+
 #[test]
 fn example_cluster_files_and_inventory_are_accepted() -> Result<()> {
-    let server = Server::bootstrap()?;
-    for file in files("examples/clusters")?.iter().filter(|path| path.is_file()) {
+    let (server, copies) = (Server::bootstrap()?, tempfile::tempdir()?);
+    for file in copy_example_clusters(copies.path())? {
         server.done(&["cluster", "apply", "-f", &file.to_string_lossy()])?;
     }
     let inventory = root().join("examples/inventory.csv");

@@ -67,9 +67,7 @@ fn examples_pass_an_independent_validator_and_a_misspelt_field_fails() -> Result
     };
     let validate =
         |file: &Path| Command::new(muster).env_clear().args(["cluster", "validate", "-f"]).arg(file).output();
-    let examples =
-        fs::read_dir(root().join("examples/clusters"))?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
-    let examples: Vec<_> = examples.into_iter().filter(|path| path.is_file()).collect();
+    let examples = crate::manual::copy_example_clusters(here.path())?;
     let checked = check(&examples)?;
     ensure!(examples.len() > 5 && checked.status.success(), "{checked:?}");
     for example in &examples {

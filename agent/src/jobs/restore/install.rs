@@ -52,7 +52,7 @@ impl Restore<'_> {
         self.remove_all(&self.path(SNAPSHOT))?;
         if !self.host.exists(KUBELET_CONFIG) {
             let config = read_text(self.host, &self.path(CONFIGURED));
-            self.host.write_atomic(KUBELET_CONFIG, 0o644, config.as_bytes()).map_err(write_failure(KUBELET_CONFIG))?;
+            self.host.write_atomic(KUBELET_CONFIG, 0o600, config.as_bytes()).map_err(write_failure(KUBELET_CONFIG))?;
         }
         self.run("systemctl", &["restart", "kubelet"]).await.map(drop)
     }

@@ -31,6 +31,7 @@ is_disconnected() { muster get nodes "$1" -o json | jq -e '(.items[0] // .) | .c
 section "a join is interrupted"
 skip_etcd_step
 EDIT="/^  kubeadm:/,\$d" declare_cluster 2 1
+for name in "${PLANES[@]}"; do node exec "$name" useradd --system --user-group etcd; done
 agents n1 n3
 # Otherwise n2 might be the one that runs `kubeadm init`.
 require 180 "n1 initialises the cluster" node exec n1 test -e "$MANIFESTS/etcd.yaml"
@@ -82,5 +83,6 @@ check "the destroyed machine's Node is gone" "$(node_names)" "n2 n3"
 check "a write before the snapshot is kept" "$(read_secret kept)" kept
 check "a write after it is gone" "$(count after-snapshot kubectl get configmaps -o name)" 0
 check_settings
+check_permissions n2 n3
 verify_cluster 1 1 "v$TO"
 check "the worker's Pod was not restarted" "$(app_container)" "$BEFORE"
