@@ -1,5 +1,5 @@
-//! Sends one HTTPS request to a BMC. A BMC is trusted only for its own machine: it can neither redirect a
-//! request nor send a large response.
+//! Sends one HTTPS request to a BMC. A BMC is trusted only for its own machine: it can neither send a
+//! request elsewhere nor return a large response.
 
 use std::{
     io,
@@ -13,16 +13,17 @@ use http::{HeaderValue, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Limited};
 use hyper_util::rt::TokioIo;
 use ipnet::IpNet;
+use muster_dial::Fault;
 use muster_state::Digest;
 use rustls::{
-    ClientConfig, DigitallySignedStruct, SignatureScheme,
+    AlertDescription as Alert, CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme,
     client::{
         Resumption,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
+    crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key},
 };
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls_pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use tokio::{
@@ -54,6 +55,12 @@ pub(super) enum BmcError {
 #[derive(Debug)]
 struct KeyHolder(WebPkiSupportedAlgorithms);
 
+/// Returns the key of a certificate. Unlike rustls, this also reads X.509 version 1, which some BMCs generate.
+fn public_key(certificate: &[u8]) -> Result<SubjectPublicKeyInfoDer<'_>, rustls::Error> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|_| CertificateError::BadEncoding)?;
+    Ok(parsed.tbs_certificate.subject_pki.raw.into())
+}
+
 impl ServerCertVerifier for KeyHolder {
     fn verify_server_cert(
         &self,
@@ -72,7 +79,16 @@ impl ServerCertVerifier for KeyHolder {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.0)
+        let key = public_key(certificate)?;
+        let key = webpki::RawPublicKeyEntity::try_from(&key).map_err(|_| CertificateError::BadEncoding)?;
+        // A scheme of TLS 1.2 does not name the curve, and so can have several algorithms.
+        let of_scheme = self.0.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
+        let mut algorithms = of_scheme.flat_map(|(_, algorithms)| *algorithms);
+        if algorithms.any(|algorithm| key.verify_signature(*algorithm, message, signature.signature()).is_ok()) {
+            Ok(HandshakeSignatureValid::assertion())
+        } else {
+            Err(CertificateError::BadSignature.into())
+        }
     }
 
     fn verify_tls13_signature(
@@ -81,7 +97,7 @@ impl ServerCertVerifier for KeyHolder {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.0)
+        verify_tls13_signature_with_raw_key(message, &public_key(certificate)?, signature, &self.0)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -118,11 +134,43 @@ pub(super) struct Connection {
 pub(super) struct Response {
     pub(super) status: StatusCode,
     pub(super) etag: Option<HeaderValue>,
+    pub(super) location: Option<HeaderValue>,
     pub(super) body: Value,
 }
 
 fn unreachable(address: &str, why: impl std::fmt::Display) -> BmcError {
     BmcError::Transient(format!("the BMC {address} does not respond, so the power state is unknown: {why}"))
+}
+
+/// Explains a failed connection. Unlike with other peers, an outdated TLS is likelier than another service.
+fn not_connected(address: &str, error: &muster_dial::Error) -> BmcError {
+    const SUITES: &str = "enable TLS 1.3, or TLS 1.2 with ECDHE and AES-GCM such as ECDHE-RSA-AES256-GCM-SHA384, in \
+                          its settings, or update its firmware";
+    let cause = match error.faults.first() {
+        Some((_, Fault::OtherTls(cause))) => Some(cause),
+        Some((_, Fault::Tls(cause))) => cause.get_ref().and_then(|inner| inner.downcast_ref()),
+        Some((_, Fault::HungUp)) => {
+            return unreachable(
+                address,
+                format!("it closes the connection in the TLS handshake. If that lasts, {SUITES}"),
+            );
+        }
+        _ => None,
+    };
+    let (problem, fix) = match cause {
+        Some(
+            rustls::Error::PeerIncompatible(_)
+            | rustls::Error::AlertReceived(
+                Alert::HandshakeFailure | Alert::InsufficientSecurity | Alert::ProtocolVersion,
+            ),
+        ) => ("has no cipher suite or TLS version in common with Muster", SUITES),
+        Some(rustls::Error::InvalidCertificate(_)) => (
+            "has a certificate whose key Muster cannot verify",
+            "give it one with an ECDSA key, or an RSA key of at least 2048 bits",
+        ),
+        _ => return unreachable(address, error),
+    };
+    BmcError::Transient(format!("the BMC {address} {problem}, so the power state is unknown: {fix}"))
 }
 
 /// Connects to `HOST:PORT` within `networks`, and returns the stream and the fingerprint of its certificate.
@@ -144,7 +192,7 @@ async fn connect(address: &str, networks: &[IpNet]) -> Result<(TlsStream<TcpStre
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let name = ServerName::try_from(host.to_owned()).unwrap_or_else(|_| target.ip().into());
     let stream = muster_dial::tls(&target.to_string(), name, &Arc::new(config).into(), CONNECT_TIMEOUT).await;
-    let stream = stream.map_err(|error| unreachable(address, error))?;
+    let stream = stream.map_err(|error| not_connected(address, &error))?;
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
     let fingerprint = certificate.map(|der| Digest(Sha256::digest(der).into()));
     Ok((stream, fingerprint.ok_or_else(|| unreachable(address, "it has no certificate"))?))
@@ -184,7 +232,8 @@ impl Connection {
             let (head, body) = sender.send_request(request).await?.into_parts();
             let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await?.to_bytes();
             let (etag, body) = (head.headers.get(header::ETAG).cloned(), serde_json::from_slice(&body));
-            Ok::<_, tower::BoxError>(Response { status: head.status, etag, body: body.unwrap_or_default() })
+            let location = head.headers.get(header::LOCATION).cloned();
+            Ok::<_, tower::BoxError>(Response { status: head.status, etag, location, body: body.unwrap_or_default() })
         };
         let response = timeout(RESPONSE_TIMEOUT, exchange).await.map_err(|_| unreachable(&address, "timed out"))?;
         response.map_err(|error| unreachable(&address, error))

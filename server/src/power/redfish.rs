@@ -52,6 +52,16 @@ fn link(value: &Value) -> Result<String, BmcError> {
     path.ok_or_else(|| BmcError::Permanent(format!("the BMC's response lacks a link, or has one outside {ROOT}")))
 }
 
+/// Returns the target of a redirect that only adds or removes the final slash of `path`. iLO 4 needs that slash.
+/// The location's host is ignored, because a BMC may not know the address at which it is reached.
+fn slash_redirect(path: &str, response: &Response) -> Option<String> {
+    let location: http::Uri = response.location.as_ref()?.to_str().ok()?.parse().ok()?;
+    let other = path.strip_suffix('/').map_or_else(|| format!("{path}/"), str::to_owned);
+    // 303 means that the request was carried out (RFC 9110, section 15.4.4).
+    let is_moved = response.status.is_redirection() && response.status != StatusCode::SEE_OTHER;
+    (is_moved && location.path() == other && is_own_path(&other)).then_some(other)
+}
+
 fn items(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
@@ -149,19 +159,38 @@ impl<'a> Redfish<'a> {
             }
             StatusCode::CONFLICT | StatusCode::TOO_MANY_REQUESTS => BmcError::Transient(refused),
             _ if status.is_server_error() => BmcError::Transient(refused),
-            _ if status.is_redirection() => BmcError::Permanent(format!("{refused}, and Muster follows no redirect")),
+            _ if status.is_redirection() => BmcError::Permanent(format!(
+                "{refused}, and Muster follows no redirect to another resource: bind the address and the system's path \
+                 that it leads to"
+            )),
             _ => BmcError::Permanent(refused),
         })
     }
 
+    /// Sends a request for `path`, and repeats it once if the BMC only wants another final slash. Returns the
+    /// last response with its path.
+    async fn exchange(
+        &self,
+        over: Connection,
+        path: &str,
+        send_by: Option<SendBy>,
+        request: impl Fn(&str) -> http::Result<Request<String>>,
+    ) -> Result<(Response, String), BmcError> {
+        let build = |path: &str| request(path).map_err(|error| BmcError::Permanent(error.to_string()));
+        let response = Box::pin(over.send(build(path)?, send_by)).await?;
+        let Some(path) = slash_redirect(path, &response) else { return Ok((response, path.to_owned())) };
+        let again = Box::pin(self.open()).await?;
+        Ok((Box::pin(again.send(build(&path)?, send_by)).await?, path))
+    }
+
     async fn get(&self, path: &str) -> Result<System, BmcError> {
-        let request = self.request(Method::GET, path).body(String::new());
-        let request = request.map_err(|error| BmcError::Permanent(error.to_string()))?;
-        let Response { etag, body, .. } = self.check(self.open().await?.send(request, None).await?)?;
+        let request = |path: &str| self.request(Method::GET, path).body(String::new());
+        let (response, path) = self.exchange(self.open().await?, path, None, request).await?;
+        let Response { etag, body, .. } = self.check(response)?;
         if !body.is_object() {
             return Err(BmcError::Transient(format!("the BMC {} does not answer {path} with JSON", self.address)));
         }
-        Ok(System { path: path.to_owned(), etag, body })
+        Ok(System { path, etag, body })
     }
 
     /// Returns the system at `path`, or all systems of the service if it is empty.
@@ -229,13 +258,13 @@ impl<'a> Redfish<'a> {
         mutation: Mutation,
         send_by: SendBy,
     ) -> Result<Response, BmcError> {
-        let mut request =
-            self.request(mutation.method, &mutation.path).header(header::CONTENT_TYPE, "application/json");
-        if let Some(etag) = mutation.if_match {
-            request = request.header(header::IF_MATCH, etag);
-        }
-        let request =
-            request.body(mutation.body.to_string()).map_err(|error| BmcError::Permanent(error.to_string()))?;
-        over.send(request, Some(send_by)).await
+        let request = |path: &str| {
+            let mut head = self.request(mutation.method.clone(), path).header(header::CONTENT_TYPE, "application/json");
+            if let Some(etag) = &mutation.if_match {
+                head = head.header(header::IF_MATCH, etag);
+            }
+            head.body(mutation.body.to_string())
+        };
+        Ok(self.exchange(over, &mutation.path, Some(send_by), request).await?.0)
     }
 }

@@ -8,7 +8,7 @@ use muster_tests::{Fleet, LONG_TIMEOUT, Output, eventually};
 use serde_json::{Value, json};
 
 use crate::maintenance::form_cluster;
-use bmc::{FakeBmc, PASSWORD, Vendor};
+use bmc::{FakeBmc, PASSWORD, Tls, Vendor};
 
 /// Creates a cluster whose file lists these workers by their serial numbers, and the control plane `cp`.
 fn list_rows(fleet: &Fleet, workers: &[&str]) -> Result<()> {
@@ -58,8 +58,13 @@ fn node(fleet: &Fleet, name: &str) -> Value {
 #[test]
 #[ignore = "e2e: slow"]
 fn each_vendors_bmc_is_identified_cycled_and_booted_from_the_network() -> Result<()> {
-    let vendors =
-        [("idrac9", Vendor::Idrac9), ("idrac10", Vendor::Idrac10), ("smc", Vendor::Supermicro), ("hpe", Vendor::Hpe)];
+    let vendors = [
+        ("idrac9", Vendor::Idrac9),
+        ("idrac10", Vendor::Idrac10),
+        ("smc", Vendor::Supermicro),
+        ("hpe", Vendor::Hpe),
+        ("ilo4", Vendor::Ilo4),
+    ];
     let (fleet, names) = (Fleet::of(1)?, vendors.map(|(name, _)| name));
     list_rows(&fleet, &names)?;
     let bmcs = vendors.iter().map(|(name, vendor)| bind(&fleet, name, *vendor)).collect::<Result<Vec<_>>>()?;
@@ -71,8 +76,31 @@ fn each_vendors_bmc_is_identified_cycled_and_booted_from_the_network() -> Result
         ensure!(machine.is_on && machine.boot == once && machine.resets == ["ForceOff", on], "{vendor:?}: {machine:?}");
     }
     let table = fleet.run_ok(&["node", "power", "status"])?;
-    ensure!(table.lines().filter(|line| line.contains(" On ")).count() == 4, "{table}");
+    ensure!(table.lines().filter(|line| line.contains(" On ")).count() == vendors.len(), "{table}");
     Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn bmc_with_an_outdated_tls_is_bound_or_told_what_to_enable() -> Result<()> {
+    let (fleet, bmc) = (Fleet::of(1)?, FakeBmc::start(Vendor::Generic, "w1")?);
+    list_rows(&fleet, &["w1"])?;
+    for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
+        bmc.replace_certificate(Tls::StolenVersion1(version))?;
+        let (pin, logins) = {
+            let machine = bmc.machine();
+            (machine.certificate.clone(), machine.logins)
+        };
+        expect_failure(&try_bind(&fleet, "w1", &bmc, &["--certificate", &pin])?, "whose key Muster cannot verify")?;
+        ensure!(bmc.machine().logins == logins, "the password was sent to a peer without the pinned key");
+        bmc.replace_certificate(Tls::Version1(version))?;
+        let bound = try_bind(&fleet, "w1", &bmc, &["--yes"])?;
+        ensure!(bound.code == 0, "{version:?}: {bound:?}");
+    }
+    bmc.replace_certificate(Tls::NoCommonSuite)?;
+    let refused = try_bind(&fleet, "w1", &bmc, &["--yes"])?;
+    expect_failure(&refused, "has no cipher suite or TLS version in common")?;
+    expect_failure(&refused, "ECDHE-RSA-AES256-GCM-SHA384")
 }
 
 #[test]
@@ -108,7 +136,7 @@ fn wrong_password_certificate_or_identity_changes_nothing() -> Result<()> {
         let status = fleet.muster(&["node", "power", "status"])?;
         ensure!(status.code != 0 && status.stdout.contains("Unknown"), "{status:?}");
     }
-    bmc.replace_certificate()?;
+    bmc.replace_certificate(Tls::Usual)?;
     let logins = bmc.machine().logins;
     expect_failure(&power_on()?, "wrong certificate")?;
     let machine = bmc.machine();

@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use anyhow::{Context as _, Result};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use rcgen::PublicKeyData as _;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ServerConfig, ServerConnection, StreamOwned, SupportedProtocolVersion};
 use rustls_pki_types::PrivatePkcs8KeyDer;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -26,6 +28,20 @@ pub(super) enum Vendor {
     Supermicro,
     /// Has weak ETags and no `PowerCycle`, and refuses the boot mode.
     Hpe,
+    /// Like `Generic`, but redirects each path to the one with a final slash, under a name that only it knows.
+    Ilo4,
+}
+
+/// How a BMC's TLS differs from the usual one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tls {
+    Usual,
+    /// It has a certificate of X.509 version 1.
+    Version1(&'static SupportedProtocolVersion),
+    /// It presents such a certificate, and signs with another key.
+    StolenVersion1(&'static SupportedProtocolVersion),
+    /// It enables no cipher suite that a client could agree on.
+    NoCommonSuite,
 }
 
 #[derive(Debug)]
@@ -54,20 +70,46 @@ pub(super) struct FakeBmc {
     machine: Arc<Mutex<Machine>>,
 }
 
-fn new_certificate() -> Result<(Arc<ServerConfig>, String)> {
+/// Encodes a certificate that has neither a version nor extensions (RFC 5280, section 4.1). Its own signature is empty.
+fn version_1_certificate(key: &rcgen::KeyPair) -> Vec<u8> {
+    let der = |tag: u8, content: &[u8]| {
+        let length = u8::try_from(content.len()).unwrap();
+        [&[tag][..], if length < 0x80 { &[] } else { &[0x81] }, &[length], content].concat()
+    };
+    let sequence = |parts: &[&[u8]]| der(0x30, &parts.concat());
+    let ecdsa_with_sha256 = sequence(&[&der(6, &[0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3, 2])]);
+    let (name, time) = (sequence(&[]), der(0x17, b"200101000000Z"));
+    let (serial, validity, key) = (der(2, &[1]), sequence(&[&time, &time]), key.subject_public_key_info());
+    let signed = sequence(&[&serial, &ecdsa_with_sha256, &name, &validity, &name, &key]);
+    sequence(&[&signed, &ecdsa_with_sha256, &der(3, &[0])])
+}
+
+/// Returns a server's settings with a new certificate, and the fingerprint of that.
+fn new_certificate(tls: Tls) -> Result<(Arc<ServerConfig>, String)> {
     let made = rcgen::generate_simple_self_signed(["bmc.invalid".to_owned()])?;
-    let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der()).into();
-    let config = ServerConfig::builder_with_provider(muster_trust::provider());
-    let config = config.with_protocol_versions(&[&rustls::version::TLS12])?.with_no_client_auth();
-    let fingerprint = format!("sha256:{}", hex::encode(Sha256::digest(made.cert.der())));
-    Ok((Arc::new(config.with_single_cert(vec![made.cert.der().clone()], key)?), fingerprint))
+    let (certificate, version) = match tls {
+        Tls::Usual | Tls::NoCommonSuite => (made.cert.der().to_vec(), &rustls::version::TLS12),
+        Tls::Version1(version) => (version_1_certificate(&made.signing_key), version),
+        Tls::StolenVersion1(version) => (version_1_certificate(&rcgen::KeyPair::generate()?), version),
+    };
+    let mut provider = Arc::unwrap_or_clone(muster_trust::provider());
+    if tls == Tls::NoCommonSuite {
+        // The key is not one for RSA.
+        provider.cipher_suites.retain(|it| it.suite() == rustls::CipherSuite::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384);
+    }
+    let key =
+        provider.key_provider.load_private_key(PrivatePkcs8KeyDer::from(made.signing_key.serialize_der()).into())?;
+    let fingerprint = format!("sha256:{}", hex::encode(Sha256::digest(&certificate)));
+    let resolver = SingleCertAndKey::from(CertifiedKey::new(vec![certificate.into()], key));
+    let config = ServerConfig::builder_with_provider(provider.into()).with_protocol_versions(&[version])?;
+    Ok((Arc::new(config.with_no_client_auth().with_cert_resolver(Arc::new(resolver))), fingerprint))
 }
 
 impl FakeBmc {
     /// Starts the BMC of the simulated machine `name`, which is off.
     pub(super) fn start(vendor: Vendor, name: &str) -> Result<Self> {
         let (listener, facts) = (TcpListener::bind("127.0.0.1:0")?, muster_agent::facts::simulated(name));
-        let (tls, certificate) = new_certificate()?;
+        let (tls, certificate) = new_certificate(Tls::Usual)?;
         let machine = Arc::new(Mutex::new(Machine {
             is_on: false,
             uuid: facts.uuid,
@@ -96,9 +138,9 @@ impl FakeBmc {
         self.machine.lock().unwrap()
     }
 
-    pub(super) fn replace_certificate(&self) -> Result<()> {
+    pub(super) fn replace_certificate(&self, tls: Tls) -> Result<()> {
         let mut machine = self.machine();
-        (machine.tls, machine.certificate) = new_certificate()?;
+        (machine.tls, machine.certificate) = new_certificate(tls)?;
         Ok(())
     }
 }
@@ -117,6 +159,14 @@ fn serve(stream: TcpStream, vendor: Vendor, machine: &Mutex<Machine>) -> Result<
             std::thread::sleep(std::time::Duration::from_millis(10));
         }
     }
+    if let Some((_, path)) = request.split_once(' ').filter(|_| vendor == Vendor::Ilo4 && !request.ends_with('/')) {
+        write!(
+            stream.get_mut(),
+            "HTTP/1.1 308 X\r\nLocation: https://ilo.invalid{path}/\r\nContent-Length: 0\r\n\r\n"
+        )?;
+        return Ok(stream.get_mut().flush()?);
+    }
+    let request = if vendor == Vendor::Ilo4 { request.trim_end_matches('/') } else { request };
     let mut machine = machine.lock().unwrap();
     machine.logins += usize::from(header("Authorization").is_some());
     let login = format!("Basic {}", STANDARD.encode(format!("muster:{}", machine.password)));
@@ -198,7 +248,7 @@ impl Machine {
                 system["Actions"]["#ComputerSystem.Reset"] =
                     json!({ "target": self.reset_target, "@Redfish.ActionInfo": info });
             }
-            Vendor::Generic | Vendor::Hpe => {}
+            Vendor::Generic | Vendor::Hpe | Vendor::Ilo4 => {}
         }
         if vendor == Vendor::Idrac10 {
             system["@Redfish.Settings"] = json!({ "SettingsObject": { "@odata.id": format!("{SYSTEM}/Settings") } });
