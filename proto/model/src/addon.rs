@@ -12,6 +12,8 @@ use crate::{check::Faults, drift::Addon, enums::AddonMode, names::check_label};
 pub const ADDONS_MAX: usize = 32;
 /// The maximum number of files in an add-on.
 pub const FILES_MAX: usize = 64;
+/// The maximum number of entries in an add-on's `apiVersions`. Each becomes an argument of `helm`.
+const API_VERSIONS_MAX: usize = 256;
 /// The namespace of an add-on that names none.
 pub const DEFAULT_NAMESPACE: &str = "default";
 
@@ -25,7 +27,7 @@ pub const KUBEADM_OBJECTS: [(Addon, [&str; 4]); 4] = [
 
 /// An add-on in a cluster file. Paths are relative to that file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct AddonSpec {
     /// The name, a DNS-1123 label that is unique in the cluster. It is also a chart's release name.
     pub name: String,
@@ -41,6 +43,10 @@ pub struct AddonSpec {
     /// The chart's values file.
     #[serde(default)]
     pub values: String,
+    /// The APIs that the chart sees in addition to those of Kubernetes and of the add-ons' CRDs, such as
+    /// `monitoring.coreos.com/v1/ServiceMonitor`.
+    #[serde(default)]
+    pub api_versions: Vec<String>,
     /// Whether Muster also applies later changes.
     #[serde(default)]
     pub mode: AddonMode,
@@ -57,6 +63,23 @@ impl AddonSpec {
     pub fn paths(&self) -> impl Iterator<Item = &String> {
         self.files.iter().chain([&self.chart, &self.values]).filter(|path| !path.is_empty())
     }
+}
+
+/// Validates an API as Helm names it: `[GROUP/]VERSION[/KIND]`.
+///
+/// # Errors
+/// Returns a message with the expected form.
+pub fn check_api_version(api: &str) -> Result<(), String> {
+    let is_part = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
+    let is_valid = match api.split('/').collect::<Vec<_>>()[..] {
+        [version] | [version @ "v1", _] => version == "v1",
+        [_, version] | [_, version, _] => version.starts_with(|c: char| c.is_ascii_lowercase()),
+        _ => false,
+    };
+    if is_valid && api.split('/').all(is_part) {
+        return Ok(());
+    }
+    Err("must be GROUP/VERSION or GROUP/VERSION/KIND, such as monitoring.coreos.com/v1/ServiceMonitor".to_owned())
 }
 
 /// Validates the add-ons of a cluster file, and records errors in `faults`.
@@ -76,6 +99,14 @@ pub fn check(addons: &[AddonSpec], faults: &mut Faults) {
             faults.add(&format!("{field}.files"), format!("must list at most {FILES_MAX} files"));
         } else if addon.chart.is_empty() && !addon.values.is_empty() {
             faults.add(&format!("{field}.values"), "applies only to a chart: remove this field");
+        } else if addon.chart.is_empty() && !addon.api_versions.is_empty() {
+            faults.add(&format!("{field}.apiVersions"), "applies only to a chart: remove this field");
+        } else if addon.api_versions.len() > API_VERSIONS_MAX {
+            faults.add(&format!("{field}.apiVersions"), format!("must list at most {API_VERSIONS_MAX} APIs"));
+        } else {
+            for (index, api) in addon.api_versions.iter().enumerate() {
+                faults.check(&format!("{field}.apiVersions[{index}]"), check_api_version(api));
+            }
         }
         if addon.paths().any(|path| path.contains("://")) {
             faults.add(&field, "URLs are not supported: download the file or the chart, and use its local path");
@@ -123,5 +154,27 @@ impl fmt::Display for ObjectId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let separator = if self.namespace.is_empty() { "" } else { "/" };
         write!(f, "{} {}{separator}{}", self.kind, self.namespace, self.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn api_versions_need_a_chart_and_a_version() {
+        let fields = |chart: &str, apis: &[&str]| {
+            let files = Vec::from_iter(chart.is_empty().then(|| "a.yaml".to_owned()));
+            let api_versions = apis.iter().map(|api| (*api).to_owned()).collect();
+            let addon = AddonSpec { name: "a".into(), chart: chart.into(), files, api_versions, ..Default::default() };
+            let mut faults = Faults::default();
+            check(&[addon], &mut faults);
+            Vec::from_iter(faults.0.into_iter().map(|fault| fault.field))
+        };
+        assert!(fields("chart", &["a.org/v1", "a.org/v1beta1/Pool", "v1/Pod"]).is_empty());
+        assert_eq!(fields("", &["a.org/v1"]), ["spec.addons[0].apiVersions"]);
+        for api in ["a.org", "a.org/Pool", "a.org/v1/", "a.org/v1,b.org/v1", "a/v1/Pool/status"] {
+            assert_eq!(fields("chart", &[api]), ["spec.addons[0].apiVersions[0]"], "{api}");
+        }
     }
 }

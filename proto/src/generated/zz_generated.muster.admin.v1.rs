@@ -146,6 +146,8 @@ pub mod problem {
         Conflict = 400,
         /// A version cannot be reached from the current one, or another component does not support it.
         VersionUnsupported = 410,
+        /// The Kubernetes project no longer supports the version that the cluster will run.
+        EndOfLife = 415,
         /// A setting would keep a component from working.
         SettingInvalid = 420,
         /// A flag or a file on a node takes precedence over a changed setting.
@@ -246,6 +248,7 @@ pub mod problem {
                 Self::InProgress => "InProgress",
                 Self::Conflict => "Conflict",
                 Self::VersionUnsupported => "VersionUnsupported",
+                Self::EndOfLife => "EndOfLife",
                 Self::SettingInvalid => "SettingInvalid",
                 Self::SettingOverridden => "SettingOverridden",
                 Self::LocalChanges => "LocalChanges",
@@ -321,6 +324,7 @@ pub mod problem {
                 "InProgress" => Some(Self::InProgress),
                 "Conflict" => Some(Self::Conflict),
                 "VersionUnsupported" => Some(Self::VersionUnsupported),
+                "EndOfLife" => Some(Self::EndOfLife),
                 "SettingInvalid" => Some(Self::SettingInvalid),
                 "SettingOverridden" => Some(Self::SettingOverridden),
                 "LocalChanges" => Some(Self::LocalChanges),
@@ -11523,6 +11527,10 @@ pub struct Verdict {
     pub nodes_needing_attention: ::prost::alloc::vec::Vec<
         ::prost::alloc::string::String,
     >,
+    /// One line for each Kubernetes version that has reached its end of life, with the clusters that run
+    /// it. These are not problems.
+    #[prost(string, repeated, tag = "4")]
+    pub end_of_life: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The state of the backups that the leader writes to a directory or to S3.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

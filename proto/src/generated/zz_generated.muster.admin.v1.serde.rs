@@ -21669,6 +21669,7 @@ impl serde::Serialize for problem::Kind {
             Self::InProgress => "InProgress",
             Self::Conflict => "Conflict",
             Self::VersionUnsupported => "VersionUnsupported",
+            Self::EndOfLife => "EndOfLife",
             Self::SettingInvalid => "SettingInvalid",
             Self::SettingOverridden => "SettingOverridden",
             Self::LocalChanges => "LocalChanges",
@@ -21750,6 +21751,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "InProgress",
             "Conflict",
             "VersionUnsupported",
+            "EndOfLife",
             "SettingInvalid",
             "SettingOverridden",
             "LocalChanges",
@@ -21860,6 +21862,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "InProgress" => Ok(problem::Kind::InProgress),
                     "Conflict" => Ok(problem::Kind::Conflict),
                     "VersionUnsupported" => Ok(problem::Kind::VersionUnsupported),
+                    "EndOfLife" => Ok(problem::Kind::EndOfLife),
                     "SettingInvalid" => Ok(problem::Kind::SettingInvalid),
                     "SettingOverridden" => Ok(problem::Kind::SettingOverridden),
                     "LocalChanges" => Ok(problem::Kind::LocalChanges),
@@ -31992,6 +31995,9 @@ impl serde::Serialize for Verdict {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Verdict", len)?;
         if true {
             struct_ser.serialize_field("sentence", &self.sentence)?;
@@ -32001,6 +32007,9 @@ impl serde::Serialize for Verdict {
         }
         if true {
             struct_ser.serialize_field("nodesNeedingAttention", &self.nodes_needing_attention)?;
+        }
+        if true {
+            struct_ser.serialize_field("endOfLife", &self.end_of_life)?;
         }
         struct_ser.end()
     }
@@ -32016,6 +32025,8 @@ impl<'de> serde::Deserialize<'de> for Verdict {
             "problems",
             "nodes_needing_attention",
             "nodesNeedingAttention",
+            "end_of_life",
+            "endOfLife",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -32023,6 +32034,7 @@ impl<'de> serde::Deserialize<'de> for Verdict {
             Sentence,
             Problems,
             NodesNeedingAttention,
+            EndOfLife,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -32047,6 +32059,7 @@ impl<'de> serde::Deserialize<'de> for Verdict {
                             "sentence" => Ok(GeneratedField::Sentence),
                             "problems" => Ok(GeneratedField::Problems),
                             "nodesNeedingAttention" | "nodes_needing_attention" => Ok(GeneratedField::NodesNeedingAttention),
+                            "endOfLife" | "end_of_life" => Ok(GeneratedField::EndOfLife),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -32069,6 +32082,7 @@ impl<'de> serde::Deserialize<'de> for Verdict {
                 let mut sentence__ = None;
                 let mut problems__ = None;
                 let mut nodes_needing_attention__ = None;
+                let mut end_of_life__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Sentence => {
@@ -32089,12 +32103,19 @@ impl<'de> serde::Deserialize<'de> for Verdict {
                             }
                             nodes_needing_attention__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::EndOfLife => {
+                            if end_of_life__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("endOfLife"));
+                            }
+                            end_of_life__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Verdict {
                     sentence: sentence__.unwrap_or_default(),
                     problems: problems__.unwrap_or_default(),
                     nodes_needing_attention: nodes_needing_attention__.unwrap_or_default(),
+                    end_of_life: end_of_life__.unwrap_or_default(),
                 })
             }
         }

@@ -67,6 +67,10 @@ pub struct AddonSpec {
     /// The chart's values file.
     #[prost(string, tag = "6")]
     pub values: ::prost::alloc::string::String,
+    /// The APIs that the chart sees in addition to those of Kubernetes and of the add-ons' CRDs, such as
+    /// `monitoring.coreos.com/v1/ServiceMonitor`.
+    #[prost(string, repeated, tag = "7")]
+    pub api_versions: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Conditions on a disk, which must all hold. An empty selector matches every disk.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

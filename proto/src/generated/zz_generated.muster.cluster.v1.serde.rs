@@ -24,6 +24,9 @@ impl serde::Serialize for AddonSpec {
         if !self.values.is_empty() {
             len += 1;
         }
+        if !self.api_versions.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.AddonSpec", len)?;
         if !self.chart.is_empty() {
             struct_ser.serialize_field("chart", &self.chart)?;
@@ -43,6 +46,9 @@ impl serde::Serialize for AddonSpec {
         if !self.values.is_empty() {
             struct_ser.serialize_field("values", &self.values)?;
         }
+        if !self.api_versions.is_empty() {
+            struct_ser.serialize_field("apiVersions", &self.api_versions)?;
+        }
         struct_ser.end()
     }
 }
@@ -59,6 +65,8 @@ impl<'de> serde::Deserialize<'de> for AddonSpec {
             "name",
             "namespace",
             "values",
+            "api_versions",
+            "apiVersions",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -69,6 +77,7 @@ impl<'de> serde::Deserialize<'de> for AddonSpec {
             Name,
             Namespace,
             Values,
+            ApiVersions,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -96,6 +105,7 @@ impl<'de> serde::Deserialize<'de> for AddonSpec {
                             "name" => Ok(GeneratedField::Name),
                             "namespace" => Ok(GeneratedField::Namespace),
                             "values" => Ok(GeneratedField::Values),
+                            "apiVersions" | "api_versions" => Ok(GeneratedField::ApiVersions),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -121,6 +131,7 @@ impl<'de> serde::Deserialize<'de> for AddonSpec {
                 let mut name__ = None;
                 let mut namespace__ = None;
                 let mut values__ = None;
+                let mut api_versions__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Chart => {
@@ -159,6 +170,12 @@ impl<'de> serde::Deserialize<'de> for AddonSpec {
                             }
                             values__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ApiVersions => {
+                            if api_versions__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("apiVersions"));
+                            }
+                            api_versions__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(AddonSpec {
@@ -168,6 +185,7 @@ impl<'de> serde::Deserialize<'de> for AddonSpec {
                     name: name__.unwrap_or_default(),
                     namespace: namespace__.unwrap_or_default(),
                     values: values__.unwrap_or_default(),
+                    api_versions: api_versions__.unwrap_or_default(),
                 })
             }
         }

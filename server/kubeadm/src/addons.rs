@@ -2,6 +2,7 @@
 //!
 //! They may contain Secrets, so errors never quote them and [`Objects`] can't be printed.
 
+pub mod apis;
 pub mod image;
 pub mod object;
 pub mod placeholders;
@@ -17,10 +18,11 @@ use zeroize::Zeroizing;
 
 use self::object::{Hook, Object};
 
-/// The maximum size of an add-on's files, in bytes. The CRDs of Calico's operator have 3 MiB.
-pub const YAML_BYTES_MAX: usize = 6 << 20;
+/// The maximum size of an add-on's files, in bytes. kube-prometheus-stack has over 5 MiB.
+pub const YAML_BYTES_MAX: usize = 8 << 20;
 /// The maximum size of an add-on's objects as JSON, in bytes. It bounds the memory for decompression.
-const JSON_BYTES_MAX: usize = 3 << 20;
+/// kube-prometheus-stack has over 3 MiB.
+const JSON_BYTES_MAX: usize = 5 << 20;
 /// The maximum size of all add-ons of a cluster, in bytes. It bounds the time to parse a request.
 const TOTAL_YAML_BYTES_MAX: usize = 16 << 20;
 /// The maximum size of all add-ons of a cluster as JSON, in bytes.

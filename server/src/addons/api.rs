@@ -4,7 +4,12 @@ mod images;
 
 use std::collections::BTreeSet;
 
-use muster_kubeadm::addons::{Objects, image::Reference, object::is_deletable_kind, warnings::list};
+use muster_kubeadm::addons::{
+    Objects,
+    image::Reference,
+    object::{is_deletable_kind, is_extension},
+    warnings::list,
+};
 use muster_model::{ClusterSpec, addon::ObjectId, enums::AddonMode};
 use muster_state::{
     ClusterId, Request,
@@ -213,13 +218,16 @@ impl Plan {
 
 impl Submitted {
     fn digest(&self, hasher: &Hasher) -> muster_state::Digest {
-        let objects = self.parsed.objects.expose_text().as_bytes();
-        let namespace = self.settings.namespace.as_bytes();
-        if self.settings.is_chart {
-            hasher.digest(&[namespace, &self.chart_sha256].concat())
-        } else {
-            hasher.digest(objects)
+        let objects = &self.parsed.objects;
+        if !self.settings.is_chart {
+            return hasher.digest(objects.expose_text().as_bytes());
         }
+        // Each rendering may have new keys, so only its custom kinds count, which follow the other add-ons' CRDs.
+        // Built-in kinds follow the file's Kubernetes version, which the cluster may not run yet.
+        let custom = objects.ids().into_iter().filter(is_extension);
+        let kinds: BTreeSet<String> = custom.map(|id| format!(" {}/{}", id.api_version, id.kind)).collect();
+        let kinds = String::from_iter(kinds);
+        hasher.digest(&[self.settings.namespace.as_bytes(), &self.chart_sha256, kinds.as_bytes()].concat())
     }
 }
 

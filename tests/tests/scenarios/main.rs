@@ -8,6 +8,7 @@ mod agent_failover;
 mod agent_upgrade;
 mod artifacts;
 mod certificates;
+mod charts;
 mod clocks;
 mod cluster_restore;
 mod command_line;

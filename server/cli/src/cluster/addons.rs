@@ -1,27 +1,23 @@
 //! Reads a cluster's add-ons from files, or renders them from charts with the user's `helm`.
 
-use std::fs;
+mod chart;
+
 use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use flate2::{Compression, write::GzEncoder};
-use muster_common::files::parent_dir;
-use muster_kubeadm::addons::{Parsed, Parser, YAML_BYTES_MAX, warnings};
+use muster_common::text::decode;
+use muster_kubeadm::addons::{Parsed, Parser, YAML_BYTES_MAX, apis, warnings};
 use muster_kubeadm::subnets;
 use muster_model::{ClusterSpec, addon::AddonSpec};
 use muster_proto::admin::v1::{AddonFile, AddonSource, AddonSources, Cluster};
-use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
+use self::chart::Chart;
 use super::sources::Sources;
 use crate::console::{Console, plain, read_file};
 use crate::exit::{Exit, Failure};
 use crate::show;
-
-/// The maximum size of a chart's files together, in bytes. It equals Helm's own limit.
-const CHART_BYTES_MAX: u64 = 100 << 20;
 
 /// The add-ons of a cluster, parsed and as the server receives them.
 #[derive(Default)]
@@ -68,19 +64,31 @@ impl Addons {
 
     /// Reads and validates the `addons` of a cluster file. Charts are rendered for the Kubernetes `version`.
     pub(super) fn read(sources: &Sources, addons: &[AddonSpec], version: &str) -> Result<Self, Failure> {
-        let (mut all, mut parser) = (Self::default(), Parser::default());
-        for addon in addons {
+        let (mut manifests, mut charts) = (Vec::<Vec<Manifest>>::new(), Vec::new());
+        for (index, addon) in addons.iter().enumerate() {
             refuse_urls(addon)?;
-            let (mut files, mut chart_sha256) = (Vec::new(), Vec::new());
-            for path in &addon.files {
-                files.push((file_name(path), sources.read(Path::new(path), YAML_BYTES_MAX as u64)?));
-            }
+            let read = |path: &String| Ok((file_name(path), sources.read(Path::new(path), YAML_BYTES_MAX as u64)?));
+            manifests.push(addon.files.iter().map(read).collect::<Result<_, Failure>>()?);
             if !addon.chart.is_empty() {
-                let named = |why: &str| invalid(&format!("add-on {}: {why}", addon.name));
-                let chart = Chart::copy(sources, addon)
-                    .map_err(|failure| Failure { message: named(&failure.message).message, ..failure })?;
-                files.push((file_name(&addon.chart), chart.render(addon, version).map_err(|why| named(&why))?));
-                chart_sha256 = chart.sha256;
+                charts.push(Chart::copy(sources, addon, index).map_err(|failure| Failure {
+                    message: plain(&format!("add-on {}: {}", addon.name, failure.message)),
+                    ..failure
+                })?);
+            }
+        }
+        if !charts.is_empty() {
+            let texts = manifests.iter().flatten().map(|(_, content)| Zeroizing::new(decode(content)));
+            let of_files = texts.flat_map(|text| apis::defined_in(&text)).collect();
+            chart::render_all(&mut charts, version, &of_files).map_err(|why| invalid(&why))?;
+        }
+        let (mut all, mut parser, mut charts) = (Self::default(), Parser::default(), charts.into_iter());
+        for (addon, mut files) in addons.iter().zip(manifests) {
+            let mut chart_sha256 = Vec::new();
+            if !addon.chart.is_empty()
+                && let Some((manifest, sha256)) = charts.next().map(Chart::into_output)
+            {
+                files.push((file_name(&addon.chart), manifest));
+                chart_sha256 = sha256;
             }
             all.add(&mut parser, addon, &files, chart_sha256)?;
         }
@@ -95,7 +103,7 @@ impl Addons {
         chart_sha256: Vec<u8>,
     ) -> Result<(), Failure> {
         // Decode without normalising, so that the cluster receives the content exactly as written.
-        let texts = files.iter().map(|(name, it)| Ok((name.clone(), muster_common::text::decode(it).into())));
+        let texts = files.iter().map(|(name, it)| Ok((name.clone(), decode(it).into())));
         self.parsed.push(parser.parse(&addon.name, addon.namespace(), texts).map_err(|why| invalid(&why))?);
         let files = files.iter().map(|(name, content)| compress(name, content)).collect::<io::Result<_>>();
         self.sources.items.push(AddonSource {
@@ -129,63 +137,4 @@ fn compress(name: &str, content: &[u8]) -> io::Result<AddonFile> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(content)?;
     Ok(AddonFile { name: name.to_owned(), gzip: encoder.finish()? })
-}
-
-/// A private copy of a chart and its values. Helm follows every link, so it must not read the original.
-struct Chart {
-    directory: tempfile::TempDir,
-    /// The chart's directory or archive in `directory`.
-    path: PathBuf,
-    /// The hash of the chart's files with their names inside the chart, and of its values.
-    sha256: Vec<u8>,
-}
-
-impl Chart {
-    const VALUES: &str = "values.yaml";
-
-    fn copy(sources: &Sources, addon: &AddonSpec) -> Result<Self, Failure> {
-        let failed = |error: io::Error| Failure::new(Exit::Failed, format!("cannot copy the chart to TMPDIR: {error}"));
-        let private = fs::Permissions::from_mode(0o700);
-        let directory = tempfile::Builder::new().permissions(private).tempdir().map_err(failed)?;
-        let (mut hash, mut bytes_left) = (Sha256::new(), CHART_BYTES_MAX);
-        let mut copy = |source: &Path, name: &Path, to: &Path| {
-            let content = sources.read(source, bytes_left)?;
-            bytes_left -= content.len() as u64;
-            hash.update(Sha256::digest(name.as_os_str().as_encoded_bytes()));
-            hash.update(Sha256::digest(&content));
-            fs::create_dir_all(parent_dir(to)).and_then(|()| fs::write(to, &content)).map_err(failed)
-        };
-        let chart = Path::new(&addon.chart);
-        let files = sources.files_below(chart)?;
-        let is_archive = files == [chart];
-        let path = directory.path().join(if is_archive { "chart.tgz" } else { "chart" });
-        for file in &files {
-            let name = file.strip_prefix(chart).unwrap_or(Path::new(""));
-            copy(file, name, &if is_archive { path.clone() } else { path.join(name) })?;
-        }
-        if !addon.values.is_empty() {
-            copy(Path::new(&addon.values), Path::new(""), &directory.path().join(Self::VALUES))?;
-        }
-        Ok(Self { directory, path, sha256: hash.finalize().to_vec() })
-    }
-
-    /// Runs `helm template`, which does not contact a cluster.
-    fn render(&self, addon: &AddonSpec, version: &str) -> Result<Zeroizing<Vec<u8>>, String> {
-        let mut helm = Command::new("helm");
-        helm.args(["template", &addon.name]).arg(&self.path);
-        helm.args(["--namespace", addon.namespace(), "--include-crds", "--kube-version", version]);
-        if !addon.values.is_empty() {
-            helm.arg("--values").arg(self.directory.path().join(Self::VALUES));
-        }
-        let output = helm.stdin(Stdio::null()).output().map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => "helm is not installed: install Helm 3 or 4 to use a chart".to_owned(),
-            _ => format!("cannot run helm: {error}"),
-        })?;
-        if output.status.success() {
-            return Ok(Zeroizing::new(output.stdout));
-        }
-        let errors = String::from_utf8_lossy(&output.stderr);
-        let lines = errors.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("Use --debug"));
-        Err(format!("helm cannot render {}: {}", addon.chart, lines.collect::<Vec<_>>().join(" ")))
-    }
 }

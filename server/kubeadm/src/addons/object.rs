@@ -44,7 +44,7 @@ const NAMESPACED_KINDS: &str = "CSIStorageCapacity ConfigMap ControllerRevision 
 const PROTECTED_KINDS: [&str; 5] =
     ["Namespace", "Node", "PersistentVolume", "PersistentVolumeClaim", "VolumeAttachment"];
 
-const CRD: &str = "CustomResourceDefinition";
+pub(super) const CRD: &str = "CustomResourceDefinition";
 
 /// One Kubernetes object of an add-on. It may be a Secret.
 #[derive(Clone)]
@@ -223,6 +223,12 @@ impl Object {
         }
         live
     }
+}
+
+/// Checks whether the object is a CustomResourceDefinition, or of a kind that Kubernetes itself does not serve.
+#[must_use]
+pub fn is_extension(id: &ObjectId) -> bool {
+    !BUILT_IN_GROUPS.contains(&id.group())
 }
 
 /// Checks whether Muster may ever delete an object of this kind.

@@ -266,7 +266,7 @@ fn addons_are_accepted_up_to_the_size_limits_and_rejected_above_them() {
     (0..9_000)
         .for_each(|at| writeln!(text, "{:40}f{at}: {{ type: string, description: {at} {description} }}", "").unwrap());
     assert!(text.len() > 1_400_000 && read(&text).is_ok());
-    assert!(read(&"#".repeat(YAML_BYTES_MAX + 1)).err().unwrap().contains("more than 6144 KiB: split it"));
+    assert!(read(&"#".repeat(YAML_BYTES_MAX + 1)).err().unwrap().contains("more than 8192 KiB: split it"));
     assert!(read(&SECRET.replace("hunter2", &"a".repeat(JSON_BYTES_MAX))).err().unwrap().contains("KiB as JSON"));
     let noisy = |bytes| {
         let mut noise = vec![0; bytes];

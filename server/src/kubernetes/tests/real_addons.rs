@@ -2,6 +2,7 @@
 
 use std::{cell::Cell, io::Write as _};
 
+use muster_kubeadm::addons::apis;
 use muster_proto::admin::v1::{AddonFile, AddonSource, AddonSources};
 use muster_secrets::pki::kubeconfig::ClusterLogin;
 use muster_state::{
@@ -229,4 +230,25 @@ async fn real_addon_waits_for_a_hook_and_leaves_existing_objects_in_bootstrap_mo
     );
     let plan = it.plan("bootstrap", &[&object("v1 ConfigMap", "new", "data: { a: later }")]).await;
     assert!(plan.changes.is_empty() && plan.notes[0].contains("has been handed over"), "{:?}", plan.notes);
+}
+
+#[test]
+#[ignore = "e2e: needs an API server"]
+fn built_in_apis_are_those_of_the_real_api_server() {
+    let lab = lab_at(17_533);
+    let get = |path: &str| lab.kubectl(None, &["get", "--raw", path], &Value::Null).unwrap();
+    let items = |list: &Value| list.as_array().unwrap().clone();
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let groups = items(&get("/apis")["groups"]);
+    let versions = groups.iter().flat_map(|group| items(&group["versions"])).map(|it| text(&it["groupVersion"]));
+    let mut served = apis::Apis::new();
+    for version in versions.chain(["v1".to_owned()]) {
+        let resources =
+            items(&get(&format!("/{}/{version}", if version == "v1" { "api" } else { "apis" }))["resources"]);
+        let kinds = resources.iter().filter(|it| !text(&it["name"]).contains('/')).map(|it| text(&it["kind"]));
+        served.extend(kinds.map(|kind| format!("{version}/{kind}")));
+        served.insert(version);
+    }
+    let listed = apis::built_in(muster_model::release::minor(&text(&get("/version")["gitVersion"])).unwrap());
+    assert!(listed == served, "missing: {:?}; not served: {:?}", &served - &listed, &listed - &served);
 }

@@ -44,7 +44,7 @@ pub struct AddonContent {
     pub sources: Vec<String>,
     /// Whether the objects were rendered from a Helm chart.
     pub is_chart: bool,
-    /// A keyed hash of the objects, or of the chart and its values.
+    /// A keyed hash of the objects, or of the chart, its values and the custom kinds that it renders.
     pub digest: Digest,
     /// The number of objects.
     pub objects: u32,
