@@ -46,8 +46,8 @@ impl VersionNumbers {
     /// Parses a version such as `v1.34.3`, `v1.34.3-eks-2` or `3.5.26`.
     #[must_use]
     pub fn of(text: &str) -> Option<Self> {
-        // An image tag cannot contain `+`, so its build metadata follows `_`.
-        let version = parse_version(text.split_once('_').map_or(text, |(version, _build)| version))?;
+        // An image tag cannot contain `+`, so its build metadata follows `_`. A digest follows `@`.
+        let version = parse_version(text.split_once(['_', '@']).map_or(text, |(version, _build)| version))?;
         let is_final = !["alpha.", "beta.", "rc."].iter().any(|early| version.pre.starts_with(early));
         let [major, minor, patch] = [version.major, version.minor, version.patch].map(|n| u32::try_from(n).ok());
         Some(Self { major: major?, minor: minor?, patch: patch?, is_final })

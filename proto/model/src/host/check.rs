@@ -78,7 +78,12 @@ fn check_mirror(url: &str) -> Result<(), String> {
 }
 
 fn check_exception(entry: &str) -> Result<(), String> {
-    let is_valid = is_host(entry.trim_start_matches('.')) || is_authority(entry) || check_subnets(entry).is_ok();
+    let is_valid = is_host(entry.trim_start_matches('.')) || check_subnets(entry).is_ok();
+    if !is_valid && is_authority(entry.trim_start_matches('.')) {
+        let host = entry.rsplit_once(']').or(entry.rsplit_once(':')).map_or(entry, |(host, _)| host);
+        let host = host.trim_start_matches('[');
+        return Err(format!("would be ignored by apt, curl and wget, which compare only the host: write {host}"));
+    }
     require(is_valid, "must be one domain, address or subnet, such as .example.org or 10.0.0.0/8")
 }
 

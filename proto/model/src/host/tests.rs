@@ -53,6 +53,16 @@ fn proxy_is_bypassed_for_the_cluster_and_its_machines() {
 }
 
 #[test]
+fn proxy_exception_with_a_port_is_refused_with_what_to_write() {
+    for (entry, host) in [("a.org:5000", "a.org"), (".a.org:80", ".a.org"), ("[fd00::1]:443", "fd00::1")] {
+        let faults = |entry| of_cluster(&json!({ "proxy": { "url": "http://p", "noProxy": [entry] } })).faults();
+        let [fault] = &faults(entry)[..] else { panic!("{entry}") };
+        assert!(fault.field.ends_with("noProxy[0]") && fault.problem.ends_with(&format!("write {host}")), "{fault}");
+        assert_eq!(faults(host), []);
+    }
+}
+
+#[test]
 fn digest_follows_the_content_of_files_but_not_their_names() {
     let digest = |path: &str, hash| {
         let spec = of_cluster(&json!({ "registries": [{ "name": "a.org", "username": "u", "passwordFile": path }] }));

@@ -295,3 +295,11 @@ fn upgrade_is_blocked_by_a_pinned_etcd_that_the_target_cannot_start() {
     fixture.cluster.spec.kubeadm.cluster = json!({ "etcd": { "local": { "imageTag": "3.5.30-0" } } });
     assert_only_blocker(&fixture.plan(&[NEW]), "pins etcd 3.5");
 }
+
+#[test]
+fn etcd_tag_with_a_digest_is_still_a_pin() {
+    let mut fixture = Fixture::new();
+    let tag = format!("3.5.26-0@sha256:{}", "0".repeat(64));
+    fixture.cluster.spec.kubeadm.cluster = json!({ "etcd": { "local": { "imageTag": tag } } });
+    assert!(fixture.plan(&[NEW]).blockers.iter().any(|it| it.what.contains("pins etcd 3.5")));
+}
