@@ -30,6 +30,16 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// The interval between lists of the servers. Unlike a watch, each list is confirmed by a quorum.
 const VOTERS_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// How long a wait that has timed out may take to find the reason.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns what the cluster's running rollout waits for. A log shows that only once it has lasted.
+async fn rollout_waits(name: &str, session: &Session) -> Option<String> {
+    let cluster = session.cluster(name).await.ok()?;
+    let newest = operation::newest(&cluster.id, rollout::TYPES, session).await.ok()??;
+    (!newest.waits.is_empty()).then(|| newest.waits.join("; "))
+}
+
 pub(crate) async fn run(
     args: &WaitArgs,
     session: &Session,
@@ -70,7 +80,14 @@ pub(crate) async fn run(
             )),
         }
     };
-    match tokio::time::timeout(limit, waiting).await {
+    let outcome = tokio::time::timeout(limit, waiting).await;
+    if let (Err(_), Subject::Cluster(name)) = (&outcome, &args.subject)
+        && let Ok(Some(waits)) = tokio::time::timeout(DIAGNOSIS_TIMEOUT, Box::pin(rollout_waits(name, session))).await
+    {
+        let explained = format!("{}; {}", seen.borrow(), plain(&waits));
+        seen.replace(explained);
+    }
+    match outcome {
         Ok(result) => result.map(|()| Exit::Done),
         Err(_) => Err(Failure::new(
             Exit::TimedOut,
