@@ -10,7 +10,7 @@ mod smbios;
 
 use std::path::{Path, PathBuf};
 
-use crate::host::virtual_ips;
+use crate::host::{network_files, virtual_ips};
 use crate::identity;
 
 pub use cmdline::KernelArguments;
@@ -60,7 +60,7 @@ pub fn read(sources: &Sources) -> Facts {
     let boot_mac = KernelArguments::read(&sources.proc).boot_mac().unwrap_or_default();
     let facts = Facts {
         runs_from_memory: identity::is_ephemeral(&sources.root),
-        macs: ports::macs(&sources.net, &boot_mac),
+        macs: ports::macs(&sources.net, &boot_mac, &network_files::original_macs(&sources.root)),
         boot_mac,
         machine_id: machine_id(sources),
         hostname: hostname(sources),

@@ -9,6 +9,7 @@ pub(crate) mod content;
 mod disk;
 pub(crate) mod machine;
 pub(crate) mod manifests;
+pub(crate) mod network_files;
 mod output_cache;
 mod pod_network;
 mod process;

@@ -6,6 +6,7 @@
 #[cfg(test)]
 mod regression_tests;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -36,13 +37,13 @@ enum Kind {
 
 /// Returns the sorted MAC addresses that identify this machine. Prefers physical ports, and falls
 /// back to other [`Kind`]s of interface only if there are none. The boot interface (`boot_mac`) is
-/// included whatever its kind.
-pub(super) fn macs(net: &Path, boot_mac: &str) -> Vec<String> {
+/// included whatever its kind. `originals` are the addresses that host settings have replaced.
+pub(super) fn macs(net: &Path, boot_mac: &str, originals: &BTreeMap<String, String>) -> Vec<String> {
     let entries = fs::read_dir(net).into_iter().flatten().flatten();
     let mut all: Vec<(Kind, String)> = entries
         .filter_map(|entry| {
             let (path, name) = (entry.path(), entry.file_name().into_string().ok().filter(|name| !is_virtual(name))?);
-            let mac = address(&path)?;
+            let mac = address(&path).map(|mac| originals.get(&mac).cloned().unwrap_or(mac))?;
             Some((kind(&path, &name, &mac), mac))
         })
         .collect();

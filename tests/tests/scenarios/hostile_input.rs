@@ -211,6 +211,8 @@ fn host_settings_with(valid: &str, value: &str) -> Vec<Value> {
             json!({ "network": { "ethernets": { value: { "dhcp4": true } } } }),
             ethernet(json!({ "match": { "driver": value } })),
             ethernet(json!({ "match": { "name": value } })),
+            ethernet(json!({ "match": { "driver": "ice" }, "set-name": value })),
+            json!({ "network": { "bridges": { value: {} } } }),
         ],
         "vm.swappiness" => vec![json!({ "sysctls": { value: 1 } })],
         _ => vec![ethernet(json!({ "addresses": [value] }))],

@@ -31,7 +31,7 @@ fn reported_macs(interfaces: &str, boot_mac: &str) -> Vec<String> {
             }
         }
     }
-    macs(net.path(), boot_mac)
+    macs(net.path(), boot_mac, &BTreeMap::new())
 }
 
 #[test]

@@ -12,16 +12,13 @@ use zeroize::Zeroizing;
 
 use crate::host::commands::output;
 use crate::host::content::{file_sha256, read_text, sha256};
+use crate::host::network_files::{NETWORK_DIR, NETWORK_PREFIX};
 use crate::host::{Host, change_hash};
 
 /// The record's path. It outlives `kubeadm reset`, because the next join needs the settings.
 pub(crate) const RECORD: &str = "/var/lib/muster-host/applied.json";
 /// The name sorts after those of distributions and of `install-software`, so that these values win.
 pub(crate) const SYSCTL_FILE: &str = "/etc/sysctl.d/99-zz-muster-host.conf";
-/// The directory of the confirmed network. Unlike with `/etc`, files in `/run` take precedence.
-pub(crate) const NETWORK_DIR: &str = "/usr/local/lib/systemd/network";
-/// The start of its files' names. systemd-networkd uses the first that matches, and netplan's start with 10.
-pub(crate) const NETWORK_PREFIX: &str = "05-muster-";
 /// The files that change when a package is installed or removed.
 const PACKAGE_DATABASES: [&str; 3] =
     ["/var/lib/dpkg/status", "/var/lib/rpm/rpmdb.sqlite", "/usr/lib/sysimage/rpm/Packages.db"];
@@ -65,11 +62,16 @@ pub(crate) struct HostRecord {
 /// The content of files of systemd-networkd, by name.
 pub(crate) type NetworkFiles = BTreeMap<String, String>;
 
-/// A value of `host.network`, and its files on this machine.
+/// Properties of a port, by their keys in netplan.
+pub(crate) type PortProperties = BTreeMap<String, String>;
+
+/// A normalised value of `host.network`, and its files on this machine.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Network {
     pub(crate) settings: Value,
     pub(crate) files: NetworkFiles,
+    /// What the settings have replaced on each port, by the port's name. It returns with the removal of its key.
+    pub(crate) originals: BTreeMap<String, PortProperties>,
 }
 
 /// Reads the files in `directory` whose names start with `prefix`.

@@ -6,37 +6,40 @@
 //! trial. So does one script, which the job, a restarted agent or a timer runs.
 
 mod addresses;
+mod bridges;
 mod confirm;
 mod ip;
 mod links;
+mod ports;
 mod routes;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use muster_model::Cause;
-use muster_model::host::network::{SECTIONS, devices};
+use muster_model::host::network::{SECTIONS, devices, normalise};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::{Convergence, Direction, HEADER, cannot_apply};
 use crate::host::commands::{first_line, run_checked};
+use crate::host::network_files::{NETWORK_DIR, NETWORK_PREFIX, TRIAL_DIR};
 use crate::host::{Call, Host};
 use crate::instruction::JobKind;
-use crate::jobs::configuration::host::{HostRecord, NETWORK_DIR, NETWORK_PREFIX, Network, NetworkFiles};
+use crate::jobs::configuration::host::{HostRecord, Network, NetworkFiles};
 use crate::jobs::configuration::host::{RECORD, Subsystem, network_files, write_network_files};
 use crate::jobs::reboot::request_reboot;
 use crate::jobs::update::Upgrade;
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
 use addresses::Addresses;
+use bridges::Bridges;
 use confirm::Baseline;
 use links::Link;
+use ports::Ports;
 use routes::Routing;
 
-/// The directory of the files on trial. An empty one hides the permanent file with its name.
-const TRIAL_DIR: &str = "/run/systemd/network";
 /// The root directory in which netplan runs.
 const NETPLAN_ROOT: &str = "/run/muster/netplan";
 /// The script that ends a trial. It exists for as long as one runs.
@@ -74,7 +77,7 @@ pub(crate) async fn recover(host: &dyn Host) -> Result<(), String> {
     revert(host).await
 }
 
-/// Returns the bonds and VLANs that differ between two sets of files. systemd-networkd neither deletes
+/// Returns the bonds, VLANs and bridges that differ between two sets of files. systemd-networkd neither deletes
 /// such a device nor changes its parameters.
 fn changed_devices(old: &NetworkFiles, new: &NetworkFiles) -> BTreeSet<String> {
     fn device(file: &str) -> Option<&str> {
@@ -83,7 +86,11 @@ fn changed_devices(old: &NetworkFiles, new: &NetworkFiles) -> BTreeSet<String> {
     let definition = |files: &NetworkFiles, name: &str| -> Vec<String> {
         let port = format!("Bond={name}");
         let own = files.iter().filter(|(file, text)| device(file) == Some(name) || text.lines().any(|it| it == port));
-        own.map(|(_, text)| text.clone()).collect()
+        // Of the file of a VLAN's link, only the first section matters, which selects the interface.
+        let vlan = format!("VLAN={name}");
+        let links = files.values().filter(|text| text.lines().any(|it| it == vlan));
+        let links = links.filter_map(|text| text.split("\n\n").next());
+        own.map(|(_, text)| text.as_str()).chain(links).map(str::to_owned).collect()
     };
     let names = old.keys().chain(new.keys()).filter_map(|file| device(file));
     names.filter(|name| definition(old, name) != definition(new, name)).map(str::to_owned).collect()
@@ -94,7 +101,7 @@ fn changed_devices(old: &NetworkFiles, new: &NetworkFiles) -> BTreeSet<String> {
 struct Reload {
     /// The shell commands that change what systemd-networkd would leave as it is. They precede its reload.
     commands: Vec<String>,
-    /// The bonds and VLANs to delete.
+    /// The bonds, VLANs and bridges to delete.
     recreated: Vec<String>,
     /// Whether systemd-networkd must also apply the files that have not changed.
     needs_restart: bool,
@@ -122,14 +129,16 @@ struct Running {
     /// The addresses of the links that the old or the new settings configure.
     addresses: Addresses,
     routing: Routing,
+    bridges: Bridges,
 }
 
 impl Running {
-    async fn read(host: &dyn Host, old: &Value, new: &Value) -> Result<Self, String> {
-        let links = links::read(host);
+    async fn read(host: &dyn Host, old: &Value, new: &Value, ports: &Ports) -> Result<Self, String> {
+        let links = ports.during_change(&links::read(host).await?);
         let configured: Vec<&Link> = links.iter().filter(|link| link.is_in(old) || link.is_in(new)).collect();
         let addresses = Addresses::read(host, &configured).await?;
-        Ok(Self { addresses, routing: Routing::read(host).await?, links })
+        let bridges = Bridges::read(host, &links, old, new);
+        Ok(Self { addresses, routing: Routing::read(host).await?, bridges, links })
     }
 }
 
@@ -141,9 +150,9 @@ struct Trial {
 }
 
 impl Trial {
-    fn new(old: &Network, new: &Network, running: &Running) -> Self {
+    fn new(old: &Network, new: &Network, running: &Running, ports: &Ports) -> Self {
         let (mut trial, links) = (Self::default(), &running.links);
-        for name in changed_devices(&old.files, &new.files) {
+        for name in changed_devices(&old.files, &new.files).into_iter().filter(|name| !running.bridges.keeps(name)) {
             trial.begin.recreated.extend(links.iter().any(|link| link.name == name).then(|| name.clone()));
             trial.end.recreated.push(name);
         }
@@ -154,13 +163,15 @@ impl Trial {
             if link.has_mtu_in(old) && !link.has_mtu_in(new) {
                 trial.begin.commands.push(set_mtu(ETHERNET_MTU));
             }
-            if link.is_port_in(old) || link.is_port_in(new) {
+            if link.port_in(old).or(link.port_in(new)).is_some() {
                 trial.end.commands.push(set_mtu(&link.mtu));
             }
+            running.bridges.plan(link, old, new, &mut trial);
             running.addresses.plan(link, old, new, &mut trial);
             running.routing.plan_routes(link, new, &mut trial);
         }
         running.routing.plan_rules(old, new, links, &mut trial);
+        ports.plan(&mut trial);
         trial
     }
 
@@ -174,6 +185,17 @@ impl Trial {
              systemctl stop {REVERT_TIMER} 2>/dev/null\nexit $status\n",
             self.end.script()
         )
+    }
+}
+
+/// Adds `optional` to the files. Since version 1.1, netplan writes it only into a drop-in for
+/// systemd-networkd-wait-online.
+fn mark_optional(settings: &Value, files: &mut NetworkFiles) {
+    let all = SECTIONS.into_iter().flat_map(|section| devices(settings, section));
+    for (id, _) in all.filter(|(_, device)| device["optional"] == true) {
+        if let Some(text) = files.get_mut(&format!("{NETWORK_PREFIX}{id}.network")) {
+            text.push_str("\n[Link]\nRequiredForOnline=no\n");
+        }
     }
 }
 
@@ -192,18 +214,18 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// Translates `settings` into files of systemd-networkd.
-    async fn render_network(&self, settings: &Value, links: &[Link]) -> Result<NetworkFiles, JobResult> {
+    /// Translates `settings` into files of systemd-networkd and udev.
+    async fn render_network(&self, settings: &Value, links: &[Link], ports: &Ports) -> Result<NetworkFiles, JobResult> {
         if settings.is_null() {
             return Ok(NetworkFiles::new());
         }
-        self.check_network_services(settings).await?;
         let generator = GENERATORS.into_iter().find(|path| self.host.has_program(path));
         let generator = generator.ok_or_else(|| {
             cannot_apply("this machine has no netplan for network: add the package netplan-generator to its image")
         })?;
+        let completed = links::complete(settings, &ports.after_change(links)).map_err(cannot_apply)?;
         // JSON is valid YAML.
-        let document = json!({ "network": links::complete(settings, links).map_err(cannot_apply)? }).to_string();
+        let document = json!({ "network": completed }).to_string();
         let path = format!("{NETPLAN_ROOT}/etc/netplan/muster.yaml");
         let written =
             self.host.remove_all(NETPLAN_ROOT).and_then(|()| self.host.write_atomic(&path, 0o600, document.as_bytes()));
@@ -216,23 +238,31 @@ impl Upgrade<'_> {
             let why = output.lines.iter().find(|line| line.contains("Error")).or(output.error_line());
             return Err(cannot_apply(format!("netplan refuses the network: {}", why.map_or("", String::as_str))));
         }
-        // udev's `.link` files would repeat the MTU, and turn off the predictable names of ports.
+        // netplan's `.link` files would repeat the MTU, and turn off the predictable names of ports.
         let rendered = network_files(self.host, &format!("{NETPLAN_ROOT}{TRIAL_DIR}"), "10-netplan-");
         let own = rendered.into_iter().filter(|(name, _)| name.rsplit('.').next() != Some("link"));
         let rename = |name: String| name.replacen("10-netplan-", NETWORK_PREFIX, 1);
-        let files: NetworkFiles = own.map(|(name, text)| (rename(name), format!("{HEADER}{text}"))).collect();
+        let mut files: NetworkFiles = own.map(|(name, text)| (rename(name), format!("{HEADER}{text}"))).collect();
         self.host.remove_all(NETPLAN_ROOT).map_err(write_failure(NETPLAN_ROOT))?;
         if files.is_empty() && SECTIONS.iter().any(|section| devices(settings, section).next().is_some()) {
             return Err(cannot_apply(format!("{generator} has written no file for systemd-networkd")));
         }
+        mark_optional(settings, &mut files);
+        files.extend(ports.link_files());
         Ok(files)
     }
 
     /// Runs the machine with `new`, and returns once that is confirmed and the timer is stopped.
-    async fn try_network(&self, old: &Network, new: &Network, before: &Baseline) -> Result<(), JobResult> {
+    async fn try_network(
+        &self,
+        old: &Network,
+        new: &Network,
+        ports: &Ports,
+        before: &Baseline,
+    ) -> Result<(), JobResult> {
         let (host, broken) = (self.host, |why| failed(Cause::Unknown, why));
-        let running = Box::pin(Running::read(host, &old.settings, &new.settings)).await.map_err(broken)?;
-        let trial = Trial::new(old, new, &running);
+        let running = Box::pin(Running::read(host, &old.settings, &new.settings, ports)).await.map_err(broken)?;
+        let trial = Trial::new(old, new, &running, ports);
         let (begin, end) = (trial.begin_script(), trial.end_script());
         host.write_atomic(REVERT_SCRIPT, 0o600, end.as_bytes()).map_err(write_failure(REVERT_SCRIPT))?;
         let (armed_at, delay) = (Instant::now(), format!("--on-active={}", REVERT_AFTER.as_secs()));
@@ -244,7 +274,7 @@ impl Upgrade<'_> {
         write_network_files(host, TRIAL_DIR, &files).map_err(write_failure(TRIAL_DIR))?;
         let why = |why: String| format!("cannot load the network: {}", why.rsplit("` failed: ").next().unwrap_or(""));
         run(host, "sh", &["-c", &begin]).await.map_err(why).map_err(broken)?;
-        let confirmed = Box::pin(self.confirm_network(&new.settings, before)).await;
+        let confirmed = Box::pin(self.confirm_network(&new.settings, ports, before)).await;
         confirmed.map_err(|outcome| map_failure_message(outcome, |why| format!("with the new network, {why}")))?;
         // This fails if the timer has elapsed.
         let stopped = run(host, "systemctl", &["stop", REVERT_TIMER]).await;
@@ -257,7 +287,7 @@ impl Upgrade<'_> {
 
 impl Convergence<'_> {
     pub(super) async fn network(&mut self) -> Result<(), JobResult> {
-        let (job, settings) = (self.job, &self.desired.settings.network);
+        let (job, settings) = (self.job, &normalise(&self.desired.settings.network));
         let is_known = *settings == self.record.network.settings;
         // A removed machine keeps its network, because it may have no other.
         let is_removal = !matches!(job.job.kind, JobKind::PrepareHost | JobKind::UpdateHost);
@@ -267,16 +297,26 @@ impl Convergence<'_> {
             // The network may be what has stopped the machine.
             return Err(cannot_apply(why));
         }
-        let links = links::read(job.host);
-        // Without this, an unrelated change could give a bond the address of a replaced port.
-        let files =
-            if is_known { self.record.network.files.clone() } else { job.render_network(settings, &links).await? };
-        let new = Network { settings: settings.clone(), files };
         let old =
             Network { files: network_files(job.host, NETWORK_DIR, NETWORK_PREFIX), ..self.record.network.clone() };
-        if new.files == old.files {
-            return if is_known { Ok(()) } else { self.keep_network(new) };
+        if is_known && old.files == self.record.network.files {
+            return Ok(());
+        } else if !settings.is_null() {
+            job.check_network_services(settings).await?;
         }
+        let links = Box::pin(links::read(job.host)).await.map_err(|why| failed(Cause::Unknown, why))?;
+        let ports = Box::pin(Ports::read(job.host, &links, &old, settings)).await.map_err(cannot_apply)?;
+        // Without this, an unrelated change could give a bond the address of a replaced port.
+        let files = if is_known {
+            self.record.network.files.clone()
+        } else {
+            job.render_network(settings, &links, &ports).await?
+        };
+        let new = Network { settings: settings.clone(), files, originals: ports.originals() };
+        if new.files == old.files {
+            return self.keep_network(new);
+        }
+        let links = ports.during_change(&links);
         let before = Box::pin(job.observe_network(&self.desired.endpoint)).await;
         if let Some(address) = before.address_removed_by(job.host, &old.settings, settings, &links).await {
             return Err(cannot_apply(format!(
@@ -289,15 +329,21 @@ impl Convergence<'_> {
         if job.target.control_plane && job.job.kind == JobKind::UpdateHost && self.direction == Direction::Forward {
             job.await_other_members().await?;
         }
-        Box::pin(self.change_network(&old, new, &before)).await
+        Box::pin(self.change_network(&old, new, &ports, &before)).await
     }
 
-    async fn change_network(&mut self, old: &Network, new: Network, before: &Baseline) -> Result<(), JobResult> {
+    async fn change_network(
+        &mut self,
+        old: &Network,
+        new: Network,
+        ports: &Ports,
+        before: &Baseline,
+    ) -> Result<(), JobResult> {
         let job = self.job;
         self.note_failure(Some("the machine or its agent restarted before the new network was confirmed".to_owned()))?;
         job.reporter.line("[host] trying the new network".to_owned());
         job.phase("network");
-        let outcome = job.try_network(old, &new, before).await.and_then(|()| self.keep_network(new));
+        let outcome = Box::pin(job.try_network(old, &new, ports, before)).await.and_then(|()| self.keep_network(new));
         if outcome.is_ok() {
             job.reporter.line("[host] the network is confirmed".to_owned());
             job.host.remove(REVERT_SCRIPT).map_err(write_failure(REVERT_SCRIPT))?;
@@ -351,7 +397,19 @@ mod tests {
         Network {
             settings: json!({ "ethernets": { "a": { "match": { "name": port }, "mtu": mtu } } }),
             files: files.into_iter().map(|(name, text)| (format!("{NETWORK_PREFIX}{name}"), text)).collect(),
+            ..Network::default()
         }
+    }
+
+    #[test]
+    fn a_vlan_is_created_again_on_another_link() {
+        let files = |link: &str, address: &str| {
+            let of_link = format!("[Match]\nName={link}\n\n[Network]\nAddress={address}\nVLAN=v\n");
+            let all = [("v.netdev", "Id=20\n".to_owned()), ("a.network", of_link)];
+            NetworkFiles::from(all.map(|(name, text)| (format!("{NETWORK_PREFIX}{name}"), text)))
+        };
+        assert_eq!(changed_devices(&files("eth0", "a"), &files("eth0", "b")).len(), 0);
+        assert_eq!(changed_devices(&files("eth0", "a"), &files("br0", "a")).len(), 1);
     }
 
     #[test]
@@ -368,14 +426,15 @@ mod tests {
     fn a_revert_deletes_new_devices_and_restores_the_mtu() {
         let links = vec![Link { name: "eth0".into(), mtu: "9000".into(), ..Link::default() }];
         let running = Running { links, ..Running::default() };
-        let trial = Trial::new(&Network::default(), &mk_network("802.3ad", "eth0", Some(1400)), &running);
+        let trial =
+            Trial::new(&Network::default(), &mk_network("802.3ad", "eth0", Some(1400)), &running, &Ports::default());
         let (begin, end) = (trial.begin_script(), trial.end_script());
         assert!(!begin.contains("ip link") && !begin.contains("restart"), "{begin}");
         for line in ["set dev eth0 mtu 9000", "delete dev bond0", "delete dev vlan20", "restart systemd-networkd"] {
             assert!(end.contains(line), "{end}");
         }
         let (old, new) = (mk_network("802.3ad", "eth0", Some(9000)), mk_network("802.3ad", "eth0", None));
-        let begin = Trial::new(&old, &new, &running).begin_script();
+        let begin = Trial::new(&old, &new, &running, &Ports::default()).begin_script();
         assert!(begin.contains("set dev eth0 mtu 1500"), "{begin}");
     }
 }

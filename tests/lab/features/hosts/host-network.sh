@@ -6,9 +6,11 @@
 #   same-link   a wrong gateway stops at the first worker, although the server is on its link
 #   router      so does a gateway that answers but forwards nothing, with the server behind a router, after a restart of systemd-networkd
 #   stale       a change removes the routes and rules that systemd-networkd has forgotten, and keeps the network plugin's
-#   rules       routing rules need priorities, and keep their order after a power cut
+#   rules       routing rules without priorities are numbered, and keep their order after a power cut
 #   source      the source addresses are those of the next boot, and that of a node without --node-ip cannot change
-#   dhcp        a change removes the forgotten routes of a lease
+#   dhcp        a lease supplies search domains, and a change removes its forgotten routes
+#   bridge      a bridge is reverted with a wrong gateway, applied with the right one, changed in place, and removed
+#   port        so are a port's name, MAC address and offloads; the port is matched by a driver that sysfs does not show
 #   interrupted a power cut, a crash of the agent and its end each revert an unconfirmed network
 #   outage      a worker whose gateway and server stop answering during the change does not reboot
 #   unplugged   nor does one whose port loses its carrier
@@ -16,7 +18,7 @@
 #   change      routes, DNS servers and the MTU reach both workers, survive a power cut, and are removed; an edit is drift
 #   address     a joined node's address cannot change
 set -euo pipefail
-SECTIONS=(same-link router stale rules source dhcp interrupted outage unplugged cut-off change address)
+SECTIONS=(same-link router stale rules source dhcp bridge port interrupted outage unplugged cut-off change address)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/../../sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -158,14 +160,11 @@ test_stale() {
 
 test_rules() {
   edit "$PORT"'."routing-policy" = [{ to: "10.244.0.0/16", table: 254 }, { from: "{address}", table: 100 }]'
-  capture roll_out
-  check_output 'each rule needs a .priority.'
-  edit "$PORT"'."routing-policy" |= (.[0].priority = 100 | .[1].priority = 200)'
-  check_succeeds "rules with priorities are rolled out" roll_out
+  check_succeeds "rules without priorities are rolled out" roll_out
   tables() { node exec n2 ip -4 rule | awk '/proto static/ { print $1, $(NF - 2) }' | xargs; }
-  check "they are in that order" "$(tables)" "100: main 200: 100"
+  check "they are in that order" "$(tables)" "10000: main 10001: 100"
   cut_power n2
-  check_eventually 30 "also after a power cut" "100: main 200: 100" tables
+  check_eventually 30 "also after a power cut" "10000: main 10001: 100" tables
   check_succeeds "the cluster is healthy" wait_until_healthy 180
   revert
 }
@@ -197,10 +196,11 @@ test_dhcp() {
   metrics() { node exec n2 ip -4 route show default | grep -o 'proto dhcp .*' | grep -o 'metric [0-9]*' | xargs; }
   background dnsmasq --no-daemon --conf-file=/dev/null --port=0 --dhcp-leasefile="$WORK/leases" --dhcp-range=192.0.2.0,static \
     --dhcp-host="$(node exec n2 cat /sys/class/net/eth0/address),192.0.2.12" --dhcp-option=option:router,192.0.2.1 \
-    --dhcp-option=option:dns-server,192.0.2.1 2>"$WORK/dhcp.log"
+    --dhcp-option=option:dns-server,192.0.2.1 --dhcp-option=option:domain-search,lease.test 2>"$WORK/dhcp.log"
   edit "$port = { dhcp4: true, addresses: [], routes: [] }"
   check_succeeds "n2 changes to DHCP" roll_out
   check "it has only the lease's route" "$(gateway n2) $(metrics)" "192.0.2.1 metric 100"
+  check "and the lease's search domain" "$(count '^search.* lease.test' node exec n2 cat /etc/resolv.conf)" 1
   restart_networkd n2
   edit "$port"'."dhcp4-overrides"."route-metric" = 200'
   check_succeeds "another metric is rolled out" roll_out
@@ -208,6 +208,89 @@ test_dhcp() {
   revert
   check "n2 has its static address again, and no route of the lease" "$(network n2) [$(metrics)]" "192.0.2.12/24 192.0.2.1 1500 []"
   kill "${BACKGROUND[-1]}"
+}
+
+# Prints files of one of n2's interfaces in sysfs.
+attributes() { node exec n2 sh -c "cd /sys/class/net/$1 && cat ${*:2}" | xargs; } # INTERFACE FILE…
+
+test_bridge() {
+  local own='.pools[1].nodes[0].host.network' before routes mac index
+  # Prints the ports of br0, each interface with the node's address, and the default route.
+  bridged() {
+    node exec n2 sh -c 'ls /sys/class/net/br0/brif; ip -4 -brief address show to 192.0.2.12 | cut -d" " -f1; ip route show default | cut -d" " -f3,5' | xargs
+  }
+  before=$(network n2) routes=$(routing n2) mac=$(attributes eth0 address)
+  edit "$own"' = { version: 2, ethernets: { eth0: { addresses: null, routes: null, nameservers: null, match: { name: "eth0" }, "set-name": "eth0" } },
+    bridges: { br0: { interfaces: ["eth0"], parameters: { stp: false, "forward-delay": 0 }, addresses: ["192.0.2.12/24"], gateway4: "192.0.2.99",
+      nameservers: { addresses: ["192.0.2.1"] } } } }'
+  check_fails "a bridge with a wrong gateway stops the rollout" roll_out
+  check_output 'the gateway 192.0.2.99 does not answer on br0' 'has its previous settings'
+  check "n2 has no bridge, and its previous network" "$(count ' br0' node exec n2 ip link) $(network n2)" "0 $before"
+  check "and its previous routes" "$(routing n2)" "$routes"
+
+  add_plugin_route n2
+  edit "$own"'.bridges.br0.gateway4 = "192.0.2.1"'
+  check_succeeds "a bridge with the right gateway is rolled out" roll_out
+  check "it has the port, the address and the route" "$(bridged)" "eth0 br0 192.0.2.1 br0"
+  check "and the port's MAC address, without STP" "$(attributes br0 address bridge/stp_state bridge/forward_delay)" "$mac 0 0"
+  check "the plugin's route is lost with the address, as the manual says" "$(count 10.99.0.0 node exec n2 ip route)" 0
+  check_eventually 40 "the lab's plugin restores its routes" 2 count '^10.244.* dev br0' node exec n2 ip route
+  remove_plugin_route n2
+
+  node exec n2 ip link add guest0 master br0 type veth peer name guest1
+  add_plugin_route n2
+  index=$(attributes br0 ifindex)
+  edit "$own"'.bridges.br0.parameters = { stp: false, priority: 4096 }'
+  check_succeeds "other parameters are rolled out" roll_out
+  check "the same bridge has them" "$(attributes br0 ifindex bridge/priority bridge/forward_delay)" "$index 4096 1500"
+  check "it keeps a guest's port and the plugin's route" "$(bridged) $(route_to n2 10.99.0.1)" "eth0 guest0 br0 192.0.2.1 br0 via 192.0.2.11"
+  cut_power n2
+  check_eventually 30 "n2 boots with the bridge" "eth0 br0 192.0.2.1 br0" bridged
+  check "and its parameters" "$(attributes br0 address bridge/priority bridge/forward_delay)" "$mac 4096 1500"
+  check_succeeds "the cluster is healthy" wait_until_healthy 180
+
+  revert
+  check "without it in the cluster file, n2 has no bridge, and its previous network" "$(count ' br0' node exec n2 ip link) $(network n2)" "0 $before"
+  check "and its previous routes" "$(routing n2)" "$routes"
+}
+
+test_port() {
+  local port='.pools[1].nodes[0].host.network.ethernets.storage' original=52:54:02:00:00:01 other=52:54:02:00:00:02
+  # Prints the port's name, its MAC address and an offload.
+  properties() {
+    local name
+    name=$(node exec n2 ip -brief link show type macvlan | cut -d@ -f1)
+    echo "$name $(attributes "$name" address) $(node exec n2 ethtool --show-features "$name" | awk '/^generic-receive-offload/ { print $2 }')"
+  }
+  reported_macs() { muster get nodes -o json | jq -r '.items[].facts | select(.hostname == "n2").macs[]' | grep 52:54:02; }
+  in_lab ip link add link br0 name eth1 address "$original" netns muster-lab-n2 type macvlan
+  edit "$port"' = { match: { driver: "macvlan" }, "set-name": "lan0", macaddress: "'$other'", "generic-receive-offload": false, optional: true,
+    addresses: ["198.51.100.12/24"], routes: [{ to: "203.0.113.128/25", via: "198.51.100.99" }] }'
+  check_fails "a renamed port with a wrong gateway stops the rollout" roll_out
+  check_output 'the gateway 198.51.100.99 does not answer on lan0' 'has its previous settings'
+  check "the port has its previous properties" "$(properties)" "eth1 $original on"
+
+  edit "$port"' |= (del(.macaddress) | .routes = [{ to: "203.0.113.128/25", "advertised-mss": 1300 }])'
+  check_succeeds "a name and an offload are rolled out" roll_out
+  check "the port has them" "$(properties)" "lan0 $original off"
+  check "its route has the MSS" "$(count 'dev lan0 .* advmss 1300' node exec n2 ip route)" 1
+  check "a boot does not wait for it" "$(count 'Required For Online: no' node exec n2 networkctl status lan0)" 1
+  # The lab's machines run no udev, so its test mode stands for a boot.
+  download_from_debian "$WORK/udev" "$RELEASE" udev >>"$WORK/download.log" 2>&1
+  node exec n2 sh -c 'cat >/run/udev.deb && dpkg-deb --extract /run/udev.deb /' <"$(echo "$WORK"/udev/*.deb)"
+  check "udev finds the port's file, and takes its name" \
+    "$(count 'ID_NET_LINK_FILE=/usr/local/.*/05-muster-lan0.link|ID_NET_NAME=lan0' node exec n2 sh -c 'udevadm test /sys/class/net/lan0 2>/dev/null')" 2
+
+  edit "$port.macaddress = \"$other\""
+  check_succeeds "a MAC address is rolled out" roll_out
+  check "the port has it" "$(properties)" "lan0 $other off"
+  node exec n2 systemctl restart muster-agent
+  check_eventually 30 "a new agent identifies the machine by the original" "$original" reported_macs
+
+  revert
+  check "without them in the cluster file, the port has its original properties" "$(properties)" "eth1 $original on"
+  check "and no address" "$(count 198.51.100.12 node exec n2 ip address)" 0
+  node exec n2 ip link delete eth1
 }
 
 # Rolls out a wrong gateway, and runs FUNCTION for the worker that tries it.

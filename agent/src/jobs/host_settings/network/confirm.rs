@@ -13,7 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::addresses::{self, Addresses};
 use super::ip::{Family, word_after};
 use super::links::{self, Carrier, Link};
-use super::{all_devices, routes};
+use super::ports::Ports;
+use super::{all_devices, bridges, routes};
 use crate::clients::api::{self, Request};
 use crate::host::Host;
 use crate::host::commands::first_line;
@@ -132,7 +133,10 @@ impl Baseline {
     }
 
     /// Checks everything but the session.
-    async fn check(&self, host: &dyn Host, settings: &Value) -> Result<(), String> {
+    async fn check(&self, host: &dyn Host, settings: &Value, ports: &Ports) -> Result<(), String> {
+        let links = Box::pin(links::read(host)).await?;
+        Box::pin(ports.check(host, &links)).await?;
+        bridges::check_ports(settings, &links)?;
         if let Some(address) = self.node_addresses.iter().find(|it| !host.has_address(**it)) {
             return Err(format!("the node loses {address}, and the address of a joined node cannot change"));
         } else if let Some(address) = static_addresses(settings).find(|it| !host.has_address(*it)) {
@@ -143,7 +147,7 @@ impl Baseline {
             check_gateway(host, gateway).await?;
         }
         Box::pin(routes::check_in_use(host, settings)).await?;
-        Box::pin(addresses::check_order(host, settings, &links::read(host))).await?;
+        Box::pin(addresses::check_order(host, settings, &links)).await?;
         if let Some(source) = self.default_address.filter(|it| default_source(host, self.preferred_family) != Some(*it))
         {
             return Err(format!("no default route starts from {source}, so the node's address would change"));
@@ -193,12 +197,17 @@ impl Upgrade<'_> {
     }
 
     /// Waits until the machine works with `settings` as it did `before`.
-    pub(super) async fn confirm_network(&self, settings: &Value, before: &Baseline) -> Result<(), JobResult> {
+    pub(super) async fn confirm_network(
+        &self,
+        settings: &Value,
+        ports: &Ports,
+        before: &Baseline,
+    ) -> Result<(), JobResult> {
         let (started_at, mut has_session) = (Instant::now(), false);
         self.job.stop.run_until_cancelled(sleep(SETTLE_TIME)).await.ok_or(JobResult::Stopped)?;
         // The checks run before and after the session, which may have used what remained of the previous network.
         loop {
-            match before.check(self.host, settings).await {
+            match Box::pin(before.check(self.host, settings, ports)).await {
                 Ok(()) if has_session => return Ok(()),
                 Ok(()) if self.opens_session().await? => has_session = true,
                 Ok(()) => return Err(failed(Cause::InvalidConfiguration, "no Muster server accepts a new session")),

@@ -40,6 +40,7 @@ struct Route {
     gateway: Option<IpAddr>,
     source: Option<IpAddr>,
     mtu: Option<u64>,
+    advertised_mss: Option<u64>,
     scope: u64,
     is_on_link: bool,
 }
@@ -110,6 +111,7 @@ impl Route {
                 gateway,
                 source: entry["from"].as_str().and_then(|it| it.parse().ok()),
                 mtu: entry["mtu"].as_u64(),
+                advertised_mss: entry["advertised-mss"].as_u64(),
                 scope: match entry["scope"].as_str() {
                     _ if family == Family::V6 => SCOPE_GLOBAL,
                     Some("host") => SCOPE_HOST,
@@ -148,6 +150,7 @@ impl KernelRoute {
                 gateway: word_after(hop, "via").and_then(|it| it.parse().ok()),
                 source: word_after(&line, "src").and_then(|it| it.parse().ok()),
                 mtu: number_after(&line, "mtu"),
+                advertised_mss: number_after(&line, "advmss"),
                 scope: number_after(&line, "scope").unwrap_or(SCOPE_GLOBAL),
                 is_on_link: hop.split_whitespace().any(|word| word == "onlink"),
             };
@@ -330,9 +333,10 @@ mod tests {
 
     #[test]
     fn a_route_stays_only_if_the_settings_have_all_its_attributes() {
-        let line = "198.51.100.0/24 via 10.9.9.9 dev eth0 table 100 src 192.0.2.2 metric 5 onlink mtu 1400 ";
+        let line =
+            "198.51.100.0/24 via 10.9.9.9 dev eth0 table 100 src 192.0.2.2 metric 5 onlink mtu 1400 advmss 1300 ";
         let entry = json!({ "to": "198.51.100.0/24", "via": "10.9.9.9", "table": 100, "from": "192.0.2.2",
-            "metric": 5, "on-link": true, "mtu": 1400 });
+            "metric": 5, "on-link": true, "mtu": 1400, "advertised-mss": 1300 });
         let routing = mk_routing(Family::V4, STATIC, line);
         let deleted = |entry: &Value| plan(&routing, &Value::Null, &json!({ "routes": [entry] })).begin.commands;
         assert_eq!(deleted(&entry), [""; 0]);

@@ -11,7 +11,14 @@ use serde_saphyr::{Location, Spanned};
 /// The source spans of a value's children: by key for a mapping, by index for a sequence. Empty for
 /// a scalar.
 #[derive(Debug, Default)]
-pub(super) struct Spans(BTreeMap<String, Spanned<Spans>>);
+pub(super) struct Spans(BTreeMap<String, Child>);
+
+#[derive(Debug)]
+struct Child {
+    /// The location of its key. `None` in a sequence.
+    key: Option<Location>,
+    value: Spanned<Spans>,
+}
 
 /// Returns the spans of all values in `text`, or no spans if it cannot be parsed.
 pub(super) fn parse_spans(text: &str) -> Spans {
@@ -20,15 +27,18 @@ pub(super) fn parse_spans(text: &str) -> Spans {
 
 impl Spans {
     /// Returns the location of the value at a path such as `spec.pools[0].name`, falling back to
-    /// its nearest ancestor.
+    /// its nearest ancestor. For a value that starts below its key, returns that of the key.
     pub(super) fn find(&self, path: &str) -> Option<Location> {
         let (mut inside, mut found, mut rest) = (self, None, path);
         while !rest.is_empty() {
-            // The last key may contain dots, as a sysctl does.
-            let split = rest.split_once(['.', '[']).filter(|_| !inside.0.contains_key(rest));
-            let (part, after) = split.unwrap_or((rest, ""));
-            let Some(next) = inside.0.get(part.trim_end_matches(']')) else { break };
-            (inside, found, rest) = (&next.value, Some(next.referenced), after);
+            // A key may contain dots, as a sysctl or the name of a VLAN does.
+            let splits = rest.rmatch_indices(['.', '[']).map(|(at, _)| (&rest[..at], &rest[at + 1..]));
+            let child = |(part, after): (&str, _)| Some((inside.0.get(part.trim_end_matches(']'))?, after));
+            let Some((Child { key, value }, after)) = [(rest, "")].into_iter().chain(splits).find_map(child) else {
+                break;
+            };
+            let location = key.filter(|key| key.line() < value.referenced.line()).unwrap_or(value.referenced);
+            (inside, found, rest) = (&value.value, Some(location), after);
         }
         found
     }
@@ -51,8 +61,8 @@ impl<'de> Visitor<'de> for SpansVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Spans, A::Error> {
         let mut key_spans = Spans::default();
-        while let Some((key, value)) = map.next_entry()? {
-            key_spans.0.insert(key, value);
+        while let Some((key, value)) = map.next_entry::<Spanned<String>, _>()? {
+            key_spans.0.insert(key.value, Child { key: Some(key.referenced), value });
         }
         Ok(key_spans)
     }
@@ -60,7 +70,7 @@ impl<'de> Visitor<'de> for SpansVisitor {
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Spans, A::Error> {
         let mut key_spans = Spans::default();
         while let Some(value) = items.next_element()? {
-            key_spans.0.insert(key_spans.0.len().to_string(), value);
+            key_spans.0.insert(key_spans.0.len().to_string(), Child { key: None, value });
         }
         Ok(key_spans)
     }
@@ -100,5 +110,14 @@ mod tests {
         let line = |path| spans.find(path).map(|location| location.line());
         assert_eq!(line("pools[0].sysctls.net.ipv4.ip_forward"), Some(4));
         assert_eq!(line("pools[0].sysctls.unknown"), line("pools[0].sysctls"));
+    }
+
+    #[test]
+    fn path_of_a_block_leads_to_its_key() {
+        let spans = parse_spans("vlans:\n  eno1: {}\n  eno1.20:\n    id: 20\n    auth:\n      method: tls\n    7: x\n");
+        let position = |path| spans.find(path).map(|location| (location.line(), location.column()));
+        assert_eq!(position("vlans"), Some((1, 1)));
+        assert_eq!(position("vlans.eno1.20.id"), Some((4, 9)));
+        assert_eq!(position("vlans.eno1.20.auth"), Some((5, 5)));
     }
 }
