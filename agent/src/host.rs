@@ -10,6 +10,7 @@ mod disk;
 pub(crate) mod machine;
 pub(crate) mod manifests;
 pub(crate) mod network_files;
+pub(crate) mod network_manager;
 mod output_cache;
 mod pod_network;
 mod process;

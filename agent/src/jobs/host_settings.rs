@@ -121,6 +121,7 @@ impl Upgrade<'_> {
         if self.job.kind == JobKind::UpdateHost && !self.target.overwrite_drift && !record.is_unfinished {
             self.check_host_drift(&record, &desired)?;
         }
+        services::check_chrony(self.host, &desired.settings.time_servers)?;
         let had_api = self.job.kind == JobKind::UpdateHost && self.reach_api().await.is_ok();
         Box::pin(self.record_probe_baseline()).await?;
         self.phase("host");

@@ -1,13 +1,16 @@
 //! Preflight checks: verifies that a machine meets kubeadm's requirements.
 
+mod automatic_updates;
 mod changes;
 mod checks;
 mod description;
+mod firewall;
 mod inspect;
 mod joined;
 mod kubeadm_checks;
 mod machine;
 pub(super) mod network;
+mod network_manager;
 mod pod_network;
 mod reachability;
 mod runtime;

@@ -17,12 +17,13 @@ use super::{FleetView, Kind, Problem, Severity, maintenance, show, truncated_lis
 
 /// The checks whose failure breaks a joined node now, each with a description and its effect. Others
 /// are notices.
-const BREAKING: [(&[&str], &str, &str); 17] = [
+const BREAKING: [(&[&str], &str, &str); 18] = [
     (&["CniBinaries", "CniDirectory"], "the container runtime does not find the CNI binaries", NO_NETWORK),
     (&["CniLeftovers"], "an older CNI configuration hides the current one", NO_NETWORK),
     (&["CniConfiguration"], "the CNI configuration is invalid", NO_NETWORK),
     (&["Forwarding"], "IP forwarding is off", "Pods cannot reach the Pods of other nodes"),
     (&["ForwardDrop"], "iptables drops forwarded packets", "Pods cannot reach the Pods of other nodes"),
+    (&["FirewallForwarding"], "the firewall blocks the traffic of Pods", "Pods cannot reach other Pods"),
     (&["ServiceProxy"], "Services do not work", "Pods cannot reach Services, including the cluster's DNS"),
     (&["AddressChanged"], "the IP address has changed", "other machines cannot reach this node's components"),
     (&["ContainerRuntimeMissing", "ContainerRuntimeWithoutCri"], "the container runtime does not answer", NO_PODS),

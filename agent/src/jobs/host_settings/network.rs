@@ -302,6 +302,7 @@ impl Convergence<'_> {
         if is_known && old.files == self.record.network.files {
             return Ok(());
         } else if !settings.is_null() {
+            Box::pin(links::check_unmanaged(job.host, settings)).await.map_err(cannot_apply)?;
             job.check_network_services(settings).await?;
         }
         let links = Box::pin(links::read(job.host)).await.map_err(|why| failed(Cause::Unknown, why))?;

@@ -4,11 +4,11 @@ use muster_model::host::{HostConfiguration, certificates, split_url};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{Convergence, Direction, File, cannot_apply};
-use crate::host::PROXY_FILE;
 use crate::host::commands::output;
 use crate::host::content::{read_text, sha256};
+use crate::host::{Host, PROXY_FILE};
 use crate::jobs::configuration::host::Subsystem;
-use crate::jobs::map_failure_message;
+use crate::jobs::{map_failure_message, write_failure};
 use crate::report::JobResult;
 
 const PROXY_DROP_IN: &str = "/etc/systemd/system/containerd.service.d/muster-proxy.conf";
@@ -20,6 +20,8 @@ const TRUST_STORES: [(&str, &str, &str); 3] = [
     ("/etc/ssl", "/usr/local/share/ca-certificates", "update-ca-certificates"),
 ];
 const CHRONY_CONFIGS: [&str; 2] = ["/etc/chrony/chrony.conf", "/etc/chrony.conf"];
+/// The rule from which systemd writes chrony's servers at each boot, if chrony reads them only below /run.
+const CHRONY_TMPFILES: &str = "/etc/tmpfiles.d/muster-chrony.conf";
 const TIMESYNCD: [&str; 2] = ["/usr/lib/systemd/systemd-timesyncd", "/lib/systemd/systemd-timesyncd"];
 const TIMESYNCD_DROP_IN: &str = "/etc/systemd/timesyncd.conf.d/muster.conf";
 /// The name sorts first, because sshd uses the first value that it reads.
@@ -42,12 +44,45 @@ pub(super) fn proxy_variables(configuration: &HostConfiguration) -> Option<Strin
 /// Returns the path of a file that chrony reads its servers from, given its configuration.
 fn chrony_drop_in(config: &str) -> Option<String> {
     config.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        // DHCP clients own the directories below /run.
         ["sourcedir", directory, ..] if directory.starts_with("/etc/") => Some(format!("{directory}/muster.sources")),
         ["confdir", directory, ..] if directory.starts_with("/etc/") => Some(format!("{directory}/muster.conf")),
         ["include", pattern] => Some(format!("{}/muster.conf", pattern.strip_suffix("/*.conf")?)),
         _ => None,
     })
+}
+
+/// Returns the path of a file below /run that chrony reads its servers from, given its configuration. RHEL 9
+/// has only this directory, in which DHCP clients keep one file for each interface.
+fn chrony_runtime_file(config: &str) -> Option<String> {
+    config.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        ["sourcedir", directory, ..] if directory.starts_with("/run/") => Some(format!("{directory}/muster.sources")),
+        _ => None,
+    })
+}
+
+/// Returns the file that gives chrony its `servers`, or `None` if its configuration reads no other file.
+fn chrony_file(config: &str, servers: &[String]) -> Option<File> {
+    let lines = servers.iter().map(|server| format!("server {server} iburst prefer"));
+    if let Some(path) = chrony_drop_in(config) {
+        return File::with_lines(&path, lines);
+    }
+    let content: String = lines.map(|line| line + "\\n").collect();
+    File::with_lines(CHRONY_TMPFILES, [format!("f {} 0644 - - - {content}", chrony_runtime_file(config)?)])
+}
+
+/// Returns the path of chrony's configuration, if chrony is installed.
+fn chrony_config(host: &dyn Host) -> Option<&'static str> {
+    CHRONY_CONFIGS.into_iter().find(|path| host.exists(path) && host.has_program("chronyd"))
+}
+
+/// Fails if the machine has a chrony that would ignore `servers`.
+pub(super) fn check_chrony(host: &dyn Host, servers: &[String]) -> Result<(), JobResult> {
+    match chrony_config(host) {
+        Some(path) if !servers.is_empty() && chrony_file(&read_text(host, path), servers).is_none() => Err(
+            cannot_apply(format!("chrony would ignore timeServers: add `sourcedir /etc/chrony/sources.d` to {path}")),
+        ),
+        _ => Ok(()),
+    }
 }
 
 impl Convergence<'_> {
@@ -95,19 +130,14 @@ impl Convergence<'_> {
 
     pub(super) async fn time_servers(&mut self) -> Result<(), JobResult> {
         let (job, servers) = (self.job, &self.desired.settings.time_servers);
-        let chrony = CHRONY_CONFIGS.into_iter().find(|path| job.host.exists(path) && job.host.has_program("chronyd"));
+        // The packages may have just installed it.
+        check_chrony(job.host, servers)?;
+        let chrony = chrony_config(job.host);
+        let config = chrony.map(|path| read_text(job.host, path)).unwrap_or_default();
         let has_timesyncd = TIMESYNCD.iter().any(|path| job.host.exists(path));
         let file = match chrony {
             _ if servers.is_empty() => None,
-            Some(config) => {
-                let ignored = || {
-                    cannot_apply(format!(
-                        "chrony would ignore timeServers: add `sourcedir /etc/chrony/sources.d` to {config}"
-                    ))
-                };
-                let path = chrony_drop_in(&read_text(job.host, config)).ok_or_else(ignored)?;
-                File::with_lines(&path, servers.iter().map(|server| format!("server {server} iburst prefer")))
-            }
+            Some(_) => chrony_file(&config, servers),
             None if has_timesyncd => {
                 File::with_lines(TIMESYNCD_DROP_IN, [format!("[Time]\nNTP=\nNTP={}", servers.join(" "))])
             }
@@ -118,6 +148,12 @@ impl Convergence<'_> {
         if self.sync(Subsystem::Time, file.as_slice())? && (chrony.is_some() || has_timesyncd) {
             let unit =
                 chrony.map_or("systemd-timesyncd", |path| if path == CHRONY_CONFIGS[0] { "chrony" } else { "chronyd" });
+            if let Some(path) = chrony_runtime_file(&config) {
+                job.host.remove(&path).map_err(write_failure(&path))?;
+            }
+            if job.host.exists(CHRONY_TMPFILES) {
+                job.run("systemd-tmpfiles", &["--create", CHRONY_TMPFILES]).await?;
+            }
             if !servers.is_empty() {
                 job.run("systemctl", &["enable", unit]).await?;
             }
@@ -177,6 +213,7 @@ mod tests {
 
     #[test]
     fn chrony_gets_a_file_in_a_directory_that_it_reads() {
+        let servers = ["a".to_owned(), "b".to_owned()];
         for (config, path) in [
             (
                 "sourcedir /run/chrony-dhcp\nsourcedir /etc/chrony/sources.d",
@@ -184,9 +221,13 @@ mod tests {
             ),
             ("confdir /etc/chrony/conf.d", Some("/etc/chrony/conf.d/muster.conf")),
             ("include /etc/chrony.d/*.conf", Some("/etc/chrony.d/muster.conf")),
-            ("pool pool.example.org iburst\n# confdir /etc/a\nsourcedir /run/chrony-dhcp", None),
+            ("# confdir /etc/a\nsourcedir /run/chrony-dhcp", Some(CHRONY_TMPFILES)),
+            ("pool pool.example.org iburst\n# sourcedir /run/chrony-dhcp", None),
         ] {
-            assert_eq!(chrony_drop_in(config).as_deref(), path);
+            assert_eq!(chrony_file(config, &servers).map(|file| file.path).as_deref(), path);
         }
+        let rule = chrony_file("sourcedir /run/dhcp", &servers).unwrap().content;
+        let expected = r"f /run/dhcp/muster.sources 0644 - - - server a iburst prefer\nserver b iburst prefer\n";
+        assert_eq!(rule.lines().last(), Some(expected));
     }
 }

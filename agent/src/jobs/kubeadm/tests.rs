@@ -5,6 +5,7 @@
 mod adoption;
 mod checks;
 mod failures;
+mod habits;
 mod hints;
 mod joined;
 mod network;

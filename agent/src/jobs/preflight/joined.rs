@@ -38,7 +38,11 @@ pub(super) async fn findings(host: &dyn Host, joined_with: &Requirements, report
     checks.name_servers();
     checks.proxies();
     checks.system();
-    checks.pod_network().await;
+    let firewalls = checks.read_firewalls().await;
+    checks.incoming_traffic(&firewalls);
+    checks.pod_network(&firewalls);
+    checks.network_manager_interfaces().await;
+    checks.automatic_updates().await;
     let warnings = checks.findings.into_iter().map(|finding| Finding { fatal: false, ..finding });
     certificate_finding(host).into_iter().chain(warnings).collect()
 }

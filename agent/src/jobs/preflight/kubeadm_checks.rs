@@ -11,6 +11,7 @@ use muster_model::Cause;
 use muster_model::release::minor;
 use serde_json::{Value, json};
 
+use super::firewall::FIREWALL;
 use crate::host::{Call, Exit, Host};
 use crate::jobs::kubeadm::{Scrubber, diagnose, hints};
 use crate::preflight::{Finding, Preflight, Requirements};
@@ -101,6 +102,7 @@ fn is_already_reported(check: &str, report: &Preflight) -> bool {
         Some("CRI" | "ContainerRuntimeVersion") => {
             holds("ContainerRuntimeMissing") || holds("ContainerRuntimeWithoutCri")
         }
+        Some("Firewalld") => holds(FIREWALL),
         Some("KubeletVersion") => report.kubelet_version.is_empty(),
         _ => false,
     }

@@ -68,6 +68,11 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
     checks.bridge_netfilter();
     checks.system();
     checks.kubeadm_version();
+    let firewalls = checks.read_firewalls().await;
+    checks.incoming_traffic(&firewalls);
+    checks.future_pod_traffic(&firewalls);
+    checks.network_manager_settings().await;
+    checks.automatic_updates().await;
     checks.reach().await;
     if let Some(required) = &requirements.virtual_ip
         && let Err(message) = Box::pin(preflight::check(host, required)).await

@@ -9,6 +9,7 @@ use muster_model::requirements::SYSTEMD_RESOLV_CONF;
 
 use super::checks::Checks;
 use crate::host::Proxy;
+use crate::jobs::kubeadm::change_detection::kubelet_flag;
 
 /// Name prefixes of the interfaces created by network plugins and kube-proxy.
 pub(crate) const CNI_INTERFACE_PREFIXES: [&str; 8] =
@@ -71,6 +72,16 @@ impl Checks<'_> {
             Some(Route { interface, to: to.into(), has_gateway: !at(2)?.is_unspecified() })
         };
         self.text("/proc/net/route").lines().filter_map(route).collect()
+    }
+
+    /// Returns the interface and the IPv4 subnet of the node's address.
+    pub(super) fn node_network(&self) -> Option<(String, IpNet)> {
+        let flag =
+            self.requirements.kubelet_flags.get("node-ip").cloned().or_else(|| kubelet_flag(self.host, "--node-ip"));
+        let declared = flag.and_then(|list| list.split(',').next()?.parse().ok());
+        let address: IpAddr = declared.or_else(|| self.host.source_towards(Ipv4Addr::new(203, 0, 113, 1).into()))?;
+        let route = self.routes().into_iter().find(|route| !route.has_gateway && route.to.contains(&address))?;
+        Some((route.interface, route.to))
     }
 
     /// Returns the cluster's subnets, each with its field name in the cluster file.

@@ -3,19 +3,13 @@
 use serde_json::Value;
 
 use super::checks::Checks;
+use super::firewall::Firewalls;
 use super::system::{CNI_DIR, CONTAINERD_CONFIG, value_of};
-use crate::host::commands::output;
 
 /// The default directory of CNI network configurations.
 pub(super) const CONFIG_DIR: &str = "/etc/cni/net.d";
 /// Parts of the names of configurations that container tools install for their own use.
 const UNRELATED: [&str; 4] = ["podman", "nerdctl", "crio", "loopback"];
-/// Prefixes of the `FORWARD` targets of Docker, libvirt, ufw and kube-proxy. None of them accepts new
-/// connections between Pods by default.
-const FOREIGN_TARGETS: [&str; 8] =
-    ["DOCKER", "LIBVIRT", "ufw-", "KUBE-FORWARD", "KUBE-SERVICES", "KUBE-EXTERNAL", "KUBE-PROXY", "KUBE-NODEPORTS"];
-/// The chains in which Docker and ufw expect an administrator's rules.
-const USER_CHAINS: [&str; 2] = ["DOCKER-USER", "ufw-user-forward"];
 
 /// Returns the names of the binaries that a CNI network configuration runs (CNI specification 1.0,
 /// section 1).
@@ -30,16 +24,8 @@ fn binaries(config: &Value) -> Vec<&str> {
     names
 }
 
-/// Checks whether `rule`, a line of `iptables -S`, may accept the traffic of Pods.
-fn may_accept_pods(rule: &str) -> bool {
-    let target = rule.split(" -j ").nth(1).unwrap_or("DROP");
-    let is_of_bridge = ["docker0", " br-", "virbr"].iter().any(|name| rule.contains(name));
-    !is_of_bridge
-        && !FOREIGN_TARGETS.iter().chain(&["DROP", "REJECT", "RETURN", "LOG"]).any(|it| target.starts_with(it))
-}
-
 impl Checks<'_> {
-    pub(super) async fn pod_network(&mut self) {
+    pub(super) fn pod_network(&mut self, firewalls: &Firewalls) {
         let settings = self.runtime_settings();
         let directory = ["conf_dir", "network_dir"].iter().find_map(|key| value_of(&settings, key));
         let mut configs = self.paths_in(directory.unwrap_or(CONFIG_DIR).trim_end_matches('/'));
@@ -64,7 +50,7 @@ impl Checks<'_> {
             let fix = "run `sysctl -w net.ipv4.ip_forward=1`, and set it in /etc/sysctl.d";
             self.warn("Forwarding", "net.ipv4.ip_forward is 0", fix);
         }
-        self.forward_policy().await;
+        self.pod_traffic(firewalls);
     }
 
     fn cni_binaries(&mut self, config: &str, binaries: &[&str], settings: &str) {
@@ -108,25 +94,6 @@ impl Checks<'_> {
         if let Some(newer) = later.iter().find(is_newer) {
             let seen = format!("the container runtime uses {first}, which sorts before the newer {newer}");
             self.warn("CniLeftovers", &seen, "delete the file of the plugin that is no longer in use, and reboot");
-        }
-    }
-
-    async fn forward_policy(&mut self) {
-        if !self.host.has_program("iptables") {
-            return;
-        }
-        let mut rules = output(self.host, "iptables", &["-S", "FORWARD"]).await;
-        if !rules.iter().any(|rule| rule == "-P FORWARD DROP") {
-            return;
-        }
-        for chain in USER_CHAINS {
-            rules.extend(output(self.host, "iptables", &["-S", chain]).await);
-        }
-        if !rules.iter().any(|rule| may_accept_pods(rule)) {
-            let seen = "the policy of iptables' FORWARD chain is DROP, and no rule accepts the traffic of Pods";
-            let fix = "run `iptables -P FORWARD ACCEPT`. Docker sets this policy unless /etc/docker/daemon.json has \
-                       \"ip-forward-no-drop\": true";
-            self.warn("ForwardDrop", seen, fix);
         }
     }
 }

@@ -4,7 +4,6 @@
 use muster_model::release::minor;
 
 use super::checks::{Checks, KUBELET_UNIT};
-use crate::jobs::kubeadm::traces::KUBELET_PORT;
 
 pub(super) const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 /// The default directory of CNI plugin binaries.
@@ -188,21 +187,6 @@ impl Checks<'_> {
     }
 
     fn services(&mut self) {
-        if value_of(&self.settings_in("/etc/ufw/ufw.conf"), "ENABLED") == Some("yes") {
-            let rules = self.text("/etc/ufw/user.rules");
-            let requirements = self.requirements;
-            let of_etcd = [2379, 2380].into_iter().filter(|_| !requirements.etcd_dir.is_empty());
-            let ports = [requirements.api_port, KUBELET_PORT].into_iter().filter(|port| *port != 0).chain(of_etcd);
-            let closed: Vec<String> = ports.map(|port| port.to_string()).filter(|port| !rules.contains(port)).collect();
-            if !closed.is_empty() {
-                let seen = format!("ufw is on, and no rule allows port {}", closed.join(", "));
-                self.warn(
-                    "Firewall",
-                    &seen,
-                    "allow traffic from the other nodes, including the network plugin's: `ufw allow from NETWORK`",
-                );
-            }
-        }
         let units = [KUBELET_UNIT, "/usr/lib/systemd/system/kubelet.service", "/lib/systemd/system/kubelet.service"];
         let texts = units.map(|unit| self.with_drop_ins(unit));
         let unit = units.iter().zip(&texts).find(|(_, text)| text.contains("ExecStart")).map(|(unit, _)| unit);

@@ -11,6 +11,7 @@ use crate::host::Host;
 use crate::host::commands::mk_call;
 use crate::host::content::read_text;
 use crate::host::network_files::original_macs;
+use crate::host::network_manager::managed_interfaces;
 use crate::jobs::update::is_plain;
 
 const INTERFACES: &str = "/sys/class/net";
@@ -102,6 +103,25 @@ pub(super) async fn read(host: &dyn Host) -> Result<Vec<Link>, String> {
         link.driver = description.driver.unwrap_or_default();
     }
     Ok(links)
+}
+
+/// Fails if NetworkManager manages one of the links that `settings` configure. It would compete with
+/// systemd-networkd for the link's addresses and routes.
+pub(super) async fn check_unmanaged(host: &dyn Host, settings: &Value) -> Result<(), String> {
+    let managed = managed_interfaces(host).await;
+    if managed.is_empty() {
+        return Ok(());
+    }
+    // Such a machine usually has no systemd-networkd to ask.
+    let links = read(host).await.unwrap_or_else(|_| read_sysfs(host));
+    let Some(link) = links.iter().find(|link| link.is_in(settings) && managed.contains(&link.name)) else {
+        return Ok(());
+    };
+    Err(format!(
+        "NetworkManager manages {}, and network needs systemd-networkd: set network only for other pools or nodes, and \
+         configure this machine with nmcli",
+        link.name
+    ))
 }
 
 /// Whether a port that is enabled has a link to its switch.

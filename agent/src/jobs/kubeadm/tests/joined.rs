@@ -4,14 +4,19 @@ use std::time::SystemTime;
 
 use super::*;
 
-const JOINED: JoinProgress = JoinProgress { joined: true, begun: true };
+pub(super) const JOINED: JoinProgress = JoinProgress { joined: true, begun: true };
 const FLANNEL: &str = "/etc/cni/net.d/10-flannel.conflist";
 const KUBELET: &str = "/var/lib/kubelet/config.yaml";
-const DOCKER: &str =
-    "-P FORWARD DROP\n-A FORWARD -j KUBE-FORWARD\n-A FORWARD -j DOCKER-USER\n-A FORWARD -i docker0 -j ACCEPT";
+const DOCKER: &str = "-P FORWARD DROP
+-N DOCKER-USER
+-N KUBE-FORWARD
+-A FORWARD -j KUBE-FORWARD
+-A FORWARD -j DOCKER-USER
+-A FORWARD -i docker0 -j ACCEPT
+-A KUBE-FORWARD -m mark --mark 0x4000/0x4000 -j ACCEPT";
 
 /// Returns a worker that runs Flannel.
-fn mk_node() -> Arc<TestHost> {
+pub(super) fn mk_node() -> Arc<TestHost> {
     let host = TestHost::new();
     host.write("/etc/kubernetes/kubelet.conf", "");
     host.write(KUBELET, "kind: KubeletConfiguration");
@@ -47,7 +52,7 @@ async fn fault_after_the_join_is_noticed_reported_and_added_to_the_error_of_a_jo
         ),
         (|host| host.write("/etc/containerd/config.toml", "bin_dir = \"/usr/lib/cni\""), "CniBinaries", "set bin_dir"),
         (|host| older_config(host, "10-calico.conflist", "calico"), "CniLeftovers", "uses /etc/cni/net.d/10-calico"),
-        (|host| host.stub("iptables -S FORWARD", 0, DOCKER), "ForwardDrop", "iptables -P FORWARD ACCEPT"),
+        (|host| host.stub("iptables -S", 0, DOCKER), "ForwardDrop", "iptables -P FORWARD ACCEPT"),
         (|host| host.write("/opt/cni/bin/bridge", ""), "CniBinaries", "not executable"),
         (|host| host.write(FLANNEL, "{"), "CniConfiguration", "not valid JSON"),
         (|host| host.write("/proc/sys/net/ipv4/ip_forward", "0"), "Forwarding", "sysctl -w"),
@@ -75,11 +80,8 @@ async fn fault_after_the_join_is_noticed_reported_and_added_to_the_error_of_a_jo
 #[tokio::test]
 async fn working_setups_have_no_findings() {
     let changes: [fn(&TestHost); 6] = [
-        |host| host.stub("iptables -S FORWARD", 0, &format!("{DOCKER}\n-A FORWARD -j FLANNEL-FWD")),
-        |host| {
-            host.stub("iptables -S FORWARD", 0, DOCKER);
-            host.stub("iptables -S DOCKER-USER", 0, "-N DOCKER-USER\n-A DOCKER-USER -s 10.244.0.0/16 -j ACCEPT");
-        },
+        |host| host.stub("iptables -S", 0, &format!("{DOCKER}\n-A FORWARD -j FLANNEL-FWD\n-A FLANNEL-FWD -j ACCEPT")),
+        |host| host.stub("iptables -S", 0, &format!("{DOCKER}\n-A DOCKER-USER -s 10.244.0.0/16 -j ACCEPT")),
         |host| older_config(host, "00-multus.conf", "multus-shim"),
         |host| older_config(host, "20-calico.conflist", "calico"),
         |host| {

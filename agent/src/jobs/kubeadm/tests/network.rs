@@ -168,7 +168,6 @@ async fn system_settings_that_break_pods_produce_warnings() {
         (|_, requirements| requirements.kubernetes_version = "v1.36.2".into(), "KubeadmOlder", "v1.34.3", "v1.36.2"),
         (|b, _| b.write("/dev/null", ""), "KernelLog", "/dev/kmsg", "/dev/console"),
         (|b, _| b.write("/etc/fstab", "/swap.img none swap sw 0 0"), "SwapAtBoot", "/swap.img", "line"),
-        (|b, _| b.write("/etc/ufw/ufw.conf", "ENABLED=yes"), "Firewall", "6443, 10250, 2379, 2380", "ufw allow"),
         (|b, _| b.write(UNIT, "ExecStart=/usr/bin/kubelet"), "KubeletService", UNIT, "10-kubeadm.conf"),
         (|b, _| b.write(CONFIG, "  bin_dir = \"/usr/lib/cni\""), "CniDirectory", "/usr/lib/cni", "/opt/cni/bin"),
         (|b, _| b.write("/proc/mounts", "overlay / overlay rw"), "Snapshotter", "/var/lib/containerd", "native"),
