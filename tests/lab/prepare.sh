@@ -1,5 +1,5 @@
 #!/bin/bash
-# prepare.sh [--mirror|--compressed|--rpm] VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
+# prepare.sh [--mirror|--compressed|--rpm|--habits] VERSION…: builds what the lab needs for these versions into target/lab. Requires root on Debian (x86_64).
 # prepare.sh --tool NAME…: downloads programs that only some tests need.
 #
 #   debian/           Debian with systemd and containerd
@@ -23,6 +23,11 @@
 #   rpm/              a signing key, and distribution/, an RPM repository with containerd and runc
 #   plain-MANAGER/    the plain machine image with dnf4, dnf5 or zypper as its package manager
 #   VERSION/rpm/      an RPM repository with the Kubernetes packages
+#
+# --habits is like --rpm with only dnf4, and adds machine images with the default services of other distributions:
+#
+#   VERSION/like-ubuntu/   of the first version: systemd-resolved, netplan, unattended-upgrades, needrestart, ufw and chrony
+#   like-rhel/             plain-dnf4 with NetworkManager, firewalld and chrony
 #
 # The tools are:
 #
@@ -52,6 +57,8 @@ LAB=$(realpath "$LAB") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
 . "$PARTS/mirror.sh"
 # shellcheck source=tests/lab/prepare/rpm.sh
 . "$PARTS/rpm.sh"
+# shellcheck source=tests/lab/prepare/habits.sh
+. "$PARTS/habits.sh"
 
 HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq-base dpkg-dev e2fsprogs gpg gpg-agent iproute2 iptables jq
   mmdebstrap openssl procps python3 python3-yaml reprepro skopeo)
@@ -286,11 +293,12 @@ build_plain() {
   : >etc/apt/sources.list
 }
 
-MIRROR='' COMPRESSED='' RPM='' TOOL=''
+MIRROR='' COMPRESSED='' RPM='' HABITS='' TOOL='' MANAGERS=(dnf4 dnf5 zypper)
 case ${1:-} in
 --mirror) MIRROR=yes; shift ;;
 --compressed) MIRROR=yes COMPRESSED=yes; shift ;;
 --rpm) MIRROR=yes RPM=yes HOST_PACKAGES+=(createrepo-c rpm); shift ;;
+--habits) MIRROR=yes RPM=yes HABITS=yes MANAGERS=(dnf4) HOST_PACKAGES+=(createrepo-c rpm); shift ;;
 --tool) TOOL=yes; shift ;;
 esac
 [ $# -gt 0 ] || usage
@@ -336,5 +344,10 @@ for VERSION in "${@#v}"; do
   [ -n "$RPM" ] || continue
   stage rpm build_rpm "$(built debian)" "$(declare -f rpm_package rpm_publish)"
   stage "$VERSION/rpm" build_kubernetes_rpms "$(built rpm "$VERSION/apt")" "$(digest crictl)"
-  for MANAGER in dnf4 dnf5 zypper; do stage "plain-$MANAGER" build_rpm_machine "$(built plain rpm)" "$NEXT_RELEASE"; done
+  for MANAGER in "${MANAGERS[@]}"; do stage "plain-$MANAGER" build_rpm_machine "$(built plain rpm)" "$NEXT_RELEASE"; done
 done
+if [ -n "$HABITS" ]; then
+  VERSION=${1#v}
+  stage "$VERSION/like-ubuntu" build_like_ubuntu "$(built "$VERSION/root")" "$(digest habits/ubuntu)" "$(declare -f derive_machine)"
+  stage like-rhel build_like_rhel "$(built plain-dnf4)" "$(digest habits/rhel)" "$(declare -f derive_machine)"
+fi

@@ -9,6 +9,32 @@ NAME=$1 DIRECTORY=$2 ROOT=$2/root
 # shellcheck source=/dev/null
 . "$DIRECTORY/settings"
 
+# Configures the machine's address, in the file that its distribution's installer would write.
+write_network() {
+  case $HABITS in
+  ubuntu)
+    install -D -m 600 /dev/stdin etc/netplan/50-cloud-init.yaml <<END
+network:
+  version: 2
+  ethernets:
+    eth0:
+      addresses: [$ADDRESS/24]
+      routes: [{ to: default, via: 192.0.2.1 }]
+      nameservers: { addresses: [192.0.2.1], search: [installer.test] }
+      link-local: []
+END
+    ;;
+  rhel)
+    printf '%s\n' '[connection]' id=eth0 type=ethernet interface-name=eth0 '[ipv4]' method=manual "address1=$ADDRESS/24,192.0.2.1" dns=192.0.2.1 \
+      '[ipv6]' method=ignore | install -m 600 /dev/stdin etc/NetworkManager/system-connections/eth0.nmconnection
+    ;;
+  *)
+    printf '[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=192.0.2.1\nLinkLocalAddressing=no\n' "$ADDRESS" >etc/systemd/network/lan.network
+    install -D -m 644 -t etc/systemd/networkd.conf.d "$(dirname "$0")"/../../../deploy/image/overlay/etc/systemd/networkd.conf.d/*
+    ;;
+  esac
+}
+
 install_system() {
   local image=$1
   mkdir -p usr proc sys dev run boot .overlay/{upper,work}
@@ -17,8 +43,7 @@ install_system() {
   echo "$NAME" >etc/hostname
   echo "$ADDRESS $NAME" >>etc/hosts
   tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
-  printf '[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=192.0.2.1\nLinkLocalAddressing=no\n' "$ADDRESS" >etc/systemd/network/lan.network
-  install -D -m 644 -t etc/systemd/networkd.conf.d "$(dirname "$0")"/../../../deploy/image/overlay/etc/systemd/networkd.conf.d/*
+  write_network
   # Muster's servers run on hosts without Kubernetes.
   [[ $NAME != s* ]] || rm -f etc/systemd/system/multi-user.target.wants/{containerd,kubelet}.service
   sync --file-system .
