@@ -32,7 +32,7 @@ prepare_bmc() {
 
 prepare_tools() {
   install_packages age curl dnsmasq-base e2fsprogs fdisk iproute2 jq mtools nftables openssl procps python3-venv swtpm zstd
-  tests/lab/prepare.sh --tool grpcurl helm seaweedfs
+  tests/lab/prepare.sh --tool grpcurl helm managers seaweedfs
   if [ ! -e target/python/bin/check-jsonschema ]; then
     python3 -m venv target/python
     target/python/bin/pip install --quiet --only-binary :all: check-jsonschema==0.40.0 grpcio-tools==1.86.1

@@ -45,6 +45,7 @@ pub const LINE_BYTES_MAX: usize = 8 * 1024;
 pub(crate) const PROXY_FILE: &str = "/etc/muster/proxy.env";
 
 /// A command to run on the machine.
+#[derive(Clone)]
 pub struct Call {
     /// The executable's name, looked up in the machine's search path.
     pub program: &'static str,
@@ -69,6 +70,11 @@ impl Call {
     /// leave the machine partially modified.
     fn is_critical(&self) -> bool {
         matches!(self.name(), Some("kubeadm" | "apt-get" | "apt-mark" | "dpkg" | "dnf" | "yum" | "zypper"))
+    }
+
+    /// Checks whether the command may need the locks of apt or dpkg.
+    fn takes_apt_locks(&self) -> bool {
+        matches!(self.name(), Some("apt-get" | "apt-mark" | "dpkg"))
     }
 
     /// Checks whether the command may download files.

@@ -33,10 +33,11 @@
 #
 #   grpcurl/          a gRPC client that is independent of Muster
 #   helm/             Helm 3 and 4, as 3/helm and 4/helm
+#   managers/         apt and rpm of Debian 12 and 13, in the root file systems bookworm/ and trixie/
 #   seaweedfs/        an S3 server, which s3.sh runs
 #
 # Kubernetes comes from conda-forge, verified by prepare/conda-forge.sha256, and etcd from Debian.
-# Binaries in $PROGRAMS/VERSION/ replace them: all seven of Kubernetes, etcd, or etcdutl.
+# Binaries in $PROGRAMS/VERSION/ replace them: all seven of Kubernetes, etcd, etcdutl, or containerd with its shim and ctr.
 # A version that is not listed there, or any with OFFICIAL=1, gets the official releases of Kubernetes, etcd, CoreDNS and containerd,
 # from $KUBERNETES_MIRROR and $GITHUB_MIRROR. $LAB_DIR replaces target/lab.
 # A stage is skipped if it was built from the same recipe.
@@ -64,6 +65,7 @@ HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq
   mmdebstrap openssl procps python3 python3-yaml reprepro skopeo)
 MACHINE_PACKAGES=systemd,systemd-sysv,dbus,procps,iproute2,iptables,conntrack,ethtool,socat,curl,ca-certificates,openssl,sudo
 MACHINE_PACKAGES+=,containerd,runc,containernetworking-plugins,etcd-client,busybox-static,openssh-server,keepalived
+CONTAINERD_PROGRAMS=(containerd containerd-shim-runc-v2 ctr)
 
 # Runs a command, and shows its output only if it fails.
 logged() { # ERROR COMMAND…
@@ -130,6 +132,14 @@ build_helm() {
   done
 }
 
+build_managers() {
+  local release
+  for release in bookworm trixie; do
+    mmdebstrap --mode=root --variant=apt --keyring="$KEYRING" --include=gpg,gpg-agent,rpm --dpkgopt=force-unsafe-io \
+      --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/man/*' $release $release "deb $(host_mirror) $release main"
+  done
+}
+
 build_seaweedfs() {
   from_conda_forge "$PWD/conda" seaweedfs=4.18
   mv "$(find conda -path '*/bin/weed' -type f)" weed
@@ -150,7 +160,7 @@ build_binaries() {
 list_provided() {
   local name
   [ -n "$PROVIDED" ] || return 0
-  for name in kubeadm kubelet kubectl kube-{apiserver,controller-manager,scheduler,proxy} etcd etcdutl; do
+  for name in kubeadm kubelet kubectl kube-{apiserver,controller-manager,scheduler,proxy} etcd etcdutl "${CONTAINERD_PROGRAMS[@]}"; do
     [ ! -e "$PROVIDED/$VERSION/$name" ] || stat -L -c "$name %s %y" "$PROVIDED/$VERSION/$name"
   done
 }
@@ -160,7 +170,7 @@ build_provided_binaries() {
   local name
   list_provided >provided
   if grep -q ^kube provided; then PROGRAMS=$PROVIDED/$VERSION build_binaries; else build_binaries; fi
-  for name in etcd etcdutl; do
+  for name in etcd etcdutl "${CONTAINERD_PROGRAMS[@]}"; do
     # Unlike cp, install does not write through the hard link into tools/.
     [ ! -e "$PROVIDED/$VERSION/$name" ] || install "$PROVIDED/$VERSION/$name" "$name"
   done
@@ -282,6 +292,15 @@ build_root() {
   printf '127.0.0.1 localhost\n::1 localhost\n' >etc/hosts
 }
 
+build_root_with_provided_containerd() {
+  local name
+  build_root
+  for name in "${CONTAINERD_PROGRAMS[@]}"; do
+    was_provided "$name" || die "PROGRAMS has containerd for $VERSION, but no $name"
+    install "$LAB/$VERSION/bin/$name" usr/bin/
+  done
+}
+
 # Derives from a version's machine image, because the settings of the lab's machines are the same.
 build_plain() {
   cp -al "$LAB/$VERSION/root/." .
@@ -314,7 +333,7 @@ flock 9
 command -v micromamba >/dev/null || HOST_PACKAGES+=(python3-venv)
 install_packages "${HOST_PACKAGES[@]}"
 if [ -n "$TOOL" ]; then
-  for name; do is_among "$name" grpcurl helm seaweedfs || usage; stage "$name" "build_$name"; done
+  for name; do is_among "$name" grpcurl helm managers seaweedfs || usage; stage "$name" "build_$name"; done
   exit
 fi
 stage debian build_debian "$RELEASE" "$MACHINE_PACKAGES"
@@ -333,6 +352,8 @@ for VERSION in "${@#v}"; do
   stage tls build_tls "$REGISTRY"
   if is_official; then
     stage "$VERSION/root" build_official_root "$(built debian tls "$VERSION/apt")" "$(digest root crictl)" "$(declare -f build_root)"
+  elif was_provided containerd; then
+    stage "$VERSION/root" build_root_with_provided_containerd "$(built tls "$VERSION/apt")" "$(digest root crictl)" "$(declare -f build_root)"
   else
     stage "$VERSION/root" build_root "$(built tls "$VERSION/apt")" "$(digest root crictl)"
   fi

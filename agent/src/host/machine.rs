@@ -1,5 +1,7 @@
 //! The `Host` implementation for the real machine, whose root may be mounted at any path.
 
+mod apt_locks;
+
 use std::fs;
 use std::io;
 use std::net::IpAddr;
@@ -133,6 +135,25 @@ impl RealHost {
         let mut arguments = vec![self.root.display().to_string(), path.display().to_string()];
         arguments.extend(call.arguments.iter().cloned());
         Ok((PathBuf::from("chroot"), arguments))
+    }
+
+    async fn run_once(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
+        let (path, arguments) = self.command(&call)?;
+        // kubeadm finds the kubelet and other tools through PATH. A service's PATH lacks /opt/bin,
+        // and that of `su` lacks /usr/sbin.
+        let search = std::env::join_paths(&self.dirs).map_err(io::Error::other)?;
+        let (critical, stop) = (call.is_critical().then(|| self.critical.token()), call.stop.clone());
+        let mut variables =
+            if call.downloads() { super::content::read_text(self, PROXY_FILE) } else { String::new().into() };
+        // apt's errors are matched by their words.
+        variables.insert_str(0, if call.takes_apt_locks() { "LC_ALL=C\n" } else { "" });
+        let mut output = process::run(&path, &arguments, (&self.tag, &search, &variables), call, on_line).await?;
+        if self.is_interrupted(&output.exit, critical.is_some()).await {
+            // Cancel the whole job, so that it neither cleans up nor reports a failure.
+            stop.cancel();
+            output.exit = Exit::Stopped;
+        }
+        Ok(output)
     }
 }
 
@@ -412,19 +433,11 @@ impl Host for RealHost {
     }
 
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
-        let (path, arguments) = self.command(&call)?;
-        // kubeadm finds the kubelet and other tools through PATH. A service's PATH lacks /opt/bin,
-        // and that of `su` lacks /usr/sbin.
-        let search = std::env::join_paths(&self.dirs).map_err(io::Error::other)?;
-        let (critical, stop) = (call.is_critical().then(|| self.critical.token()), call.stop.clone());
-        let proxy = if call.downloads() { super::content::read_text(self, PROXY_FILE) } else { String::new().into() };
-        let mut output = process::run(&path, &arguments, (&self.tag, &search, &proxy), call, on_line).await?;
-        if self.is_interrupted(&output.exit, critical.is_some()).await {
-            // Cancel the whole job, so that it neither cleans up nor reports a failure.
-            stop.cancel();
-            output.exit = Exit::Stopped;
+        if call.takes_apt_locks() {
+            self.run_when_unlocked(call, on_line).await
+        } else {
+            self.run_once(call, on_line).await
         }
-        Ok(output)
     }
 
     async fn run_cached(&self, call: Call) -> io::Result<Output> {

@@ -10,6 +10,7 @@ pub(super) mod host;
 pub(super) mod kubeconfigs;
 pub(super) mod kubelet_overrides;
 pub(crate) mod manifest;
+pub(crate) mod registry_hosts;
 pub(super) mod render;
 pub(crate) mod report;
 pub(super) mod running;

@@ -6,6 +6,7 @@
 mod kernel;
 pub(crate) mod network;
 mod registries;
+mod runtime_config;
 mod services;
 
 use std::time::Duration;
@@ -137,7 +138,7 @@ impl Upgrade<'_> {
         let outcome = Box::pin(outcome).await;
         if let Err(JobResult::Failed(failure)) = outcome {
             self.reporter.line("[host] rolling back".to_owned());
-            let is_untouched = !was_interrupted && record.needs_runtime_restart && self.host.answers(SOCKET).await;
+            let is_untouched = !was_interrupted && record.needs_runtime_restart && self.serves_cri().await;
             let direction = if is_untouched { Direction::BackWithoutRestart } else { Direction::Back };
             let state = match Box::pin(self.converge(&mut record, &previous, direction)).await {
                 Ok(()) => "the machine has its previous settings".to_owned(),
@@ -335,7 +336,7 @@ impl Convergence<'_> {
         self.save()
     }
 
-    async fn packages(&self, was_interrupted: bool) -> Result<(), JobResult> {
+    async fn packages(&mut self, was_interrupted: bool) -> Result<(), JobResult> {
         let (job, wanted) = (self.job, &self.desired.settings.packages);
         let missing =
             if self.direction == Direction::Forward { missing_packages(job.host, wanted).await } else { Vec::new() };
@@ -344,8 +345,9 @@ impl Convergence<'_> {
         } else if was_interrupted && job.host.exists("/etc/debian_version") {
             job.configure_pending_packages().await?;
         }
+        let clock = Box::pin(self.set_clock()).await?.map(|why| format!("; {why}")).unwrap_or_default();
         job.deadline().check_before("installing packages")?;
-        let describe = |why| format!("cannot install {}: {why}", missing.join(", "));
+        let describe = |why| format!("cannot install {}: {why}{clock}", missing.join(", "));
         job.install_own_packages(&missing).await.map_err(|outcome| map_failure_message(outcome, describe))?;
         let Some(name) = missing_packages(job.host, wanted).await.pop() else { return Ok(()) };
         Err(cannot_apply(format!("{name} is a virtual package: name the package that provides it")))
@@ -398,7 +400,7 @@ impl Convergence<'_> {
         self.sync(Subsystem::Kernel, &Vec::from_iter(files.into_iter().flatten())).map(drop)
     }
 
-    /// Restarts a running containerd if its proxy or the trust store has changed.
+    /// Restarts a running containerd if its proxy, its configuration or the trust store has changed.
     async fn restart_runtime(&mut self) -> Result<(), JobResult> {
         let (job, is_node) = (self.job, self.job.job.kind == JobKind::UpdateHost);
         if !self.record.needs_runtime_restart {

@@ -154,6 +154,8 @@ fields! {
         kubelet_overrides: BTreeMap<String, String> = "",
         /// The sysctls that a file sets at boot after the host settings, each with the path of that file.
         sysctl_overrides: BTreeMap<String, String> = "",
+        /// Whether the configuration of a joined node's containerd shows that it would ignore `host.registries`.
+        ignores_registries: bool = "",
         /// The container runtime and version, such as `containerd 2.1.9`. Empty if no CRI socket
         /// responds.
         container_runtime: String = "Runtime",

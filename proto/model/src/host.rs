@@ -28,6 +28,10 @@ pub struct HostSettings {
     /// The mirrors, CAs and credentials of container registries.
     #[serde(skip_serializing_if = "is_default")]
     pub registries: Vec<Registry>,
+    /// Whether the agent may set `config_path` in a configuration of containerd that it did not write, which
+    /// would otherwise ignore `registries`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub edit_runtime_config: bool,
     /// The HTTP proxy of the container runtime, and of the agent's downloads.
     #[serde(skip_serializing_if = "is_default")]
     pub proxy: Option<Proxy>,
@@ -251,6 +255,7 @@ impl HostSettings {
         self.registries.retain(|registry| own.registry(&registry.name).is_none());
         self.registries.extend_from_slice(&own.registries);
         self.registries.sort_by(|one, other| one.name.cmp(&other.name));
+        self.edit_runtime_config |= own.edit_runtime_config;
         network::merge(&mut self.network, &own.network);
         self.proxy = own.proxy.clone().or(self.proxy.take());
         if !own.time_servers.is_empty() {

@@ -168,6 +168,10 @@ pub struct HostSettings {
     /// null. `{address}` stands for the node's `address`.
     #[prost(message, optional, tag = "9")]
     pub network: ::core::option::Option<crate::Struct>,
+    /// Whether the agent may set `config_path` in a configuration of containerd that it did not write, which
+    /// would otherwise ignore `registries`.
+    #[prost(bool, tag = "10")]
+    pub edit_runtime_config: bool,
 }
 /// An HTTP proxy.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1009,6 +1009,9 @@ impl serde::Serialize for HostSettings {
         if self.network.is_some() {
             len += 1;
         }
+        if self.edit_runtime_config {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.HostSettings", len)?;
         if !self.kernel_modules.is_empty() {
             struct_ser.serialize_field("kernelModules", &self.kernel_modules)?;
@@ -1037,6 +1040,9 @@ impl serde::Serialize for HostSettings {
         if let Some(v) = self.network.as_ref() {
             struct_ser.serialize_field("network", v)?;
         }
+        if self.edit_runtime_config {
+            struct_ser.serialize_field("editRuntimeConfig", &self.edit_runtime_config)?;
+        }
         struct_ser.end()
     }
 }
@@ -1060,6 +1066,8 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
             "trusted_cas",
             "trustedCAs",
             "network",
+            "edit_runtime_config",
+            "editRuntimeConfig",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1073,6 +1081,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
             TimeServers,
             TrustedCas,
             Network,
+            EditRuntimeConfig,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1103,6 +1112,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
                             "timeServers" | "time_servers" => Ok(GeneratedField::TimeServers),
                             "trustedCAs" | "trusted_cas" => Ok(GeneratedField::TrustedCas),
                             "network" => Ok(GeneratedField::Network),
+                            "editRuntimeConfig" | "edit_runtime_config" => Ok(GeneratedField::EditRuntimeConfig),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1131,6 +1141,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
                 let mut time_servers__ = None;
                 let mut trusted_cas__ = None;
                 let mut network__ = None;
+                let mut edit_runtime_config__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::KernelModules => {
@@ -1187,6 +1198,12 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
                             }
                             network__ = map_.next_value()?;
                         }
+                        GeneratedField::EditRuntimeConfig => {
+                            if edit_runtime_config__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("editRuntimeConfig"));
+                            }
+                            edit_runtime_config__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(HostSettings {
@@ -1199,6 +1216,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
                     time_servers: time_servers__.unwrap_or_default(),
                     trusted_cas: trusted_cas__.unwrap_or_default(),
                     network: network__,
+                    edit_runtime_config: edit_runtime_config__.unwrap_or_default(),
                 })
             }
         }

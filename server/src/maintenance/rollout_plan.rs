@@ -142,6 +142,7 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
         configuration::check_drift(&inputs, &mut plan);
         configuration::check_kubelet_overrides(&inputs, &mut plan);
         configuration::check_sysctl_overrides(&inputs, &mut plan);
+        configuration::check_ignored_registries(&inputs, &mut plan);
         configuration::check_nodes_ahead(&inputs, &mut plan);
     }
     plan

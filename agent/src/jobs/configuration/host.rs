@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use zeroize::Zeroizing;
 
+use super::registry_hosts;
 use crate::host::commands::output;
 use crate::host::content::{file_sha256, read_text, sha256};
 use crate::host::network_files::{NETWORK_DIR, NETWORK_PREFIX};
@@ -49,8 +50,10 @@ pub(crate) struct HostRecord {
     pub(crate) sysctls: BTreeMap<String, OwnSysctl>,
     /// The subsystems that have not loaded their changed files yet.
     pub(crate) stale: BTreeSet<Subsystem>,
-    /// Whether the container runtime has an outdated proxy or trust store.
+    /// Whether the container runtime has an outdated proxy, trust store or configuration.
     pub(crate) needs_runtime_restart: bool,
+    /// The agent's edit of containerd's configuration.
+    pub(crate) runtime_config: Option<RuntimeConfigEdit>,
     /// An image of each changed registry that could be pulled before the unfinished change, by the registry's name.
     pub(crate) working_pulls: BTreeMap<String, String>,
     /// The network that was last confirmed.
@@ -95,6 +98,14 @@ pub(crate) struct OwnFile {
     pub(crate) sha256: String,
     /// The content of another's file that a user let the agent replace. It returns with the setting's removal.
     pub(crate) replaced: Option<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct RuntimeConfigEdit {
+    /// The content before the edit, or `None` if there was no file. It returns with the setting's removal.
+    pub(crate) original: Option<String>,
+    /// The SHA-256 of the edited file.
+    pub(crate) sha256: String,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -186,6 +197,8 @@ impl HostRecord {
         let of_file = |path: &String, value| Difference::of_host(&format!("file {path}"), value);
         let mut all: Vec<_> = self.edited_files(host).map(|path| of_file(path, Some(REDACTED))).collect();
         all.extend(self.files.keys().filter(|path| !host.exists(path)).map(|path| of_file(path, None)));
+        let has_lost_edit = self.runtime_config.is_some() && !registry_hosts::is_listed(host);
+        all.extend(has_lost_edit.then(|| of_file(&registry_hosts::CONFIG.to_owned(), Some(REDACTED))));
         all.extend(self.changed_sysctls(host).map(|(key, value)| {
             Difference::of_host(&format!("sysctl {key}"), host.exists(&sysctl_path(key)).then_some(&value))
         }));

@@ -15,7 +15,10 @@ use super::encryption::fingerprints;
 use super::host::HostRecord;
 use super::render::{ConfigMaps, Renderer};
 use super::transaction::{TRANSACTION, Transaction};
-use super::{BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, kubelet_overrides, manifest, running};
+use super::{
+    BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, kubelet_overrides, manifest, registry_hosts,
+    running,
+};
 use crate::clients::api::{self, Request};
 use crate::host::change_hash;
 use crate::host::content::read_text;
@@ -62,6 +65,7 @@ impl Kubeadm {
         self.add_revisions_to(report);
         report.kubelet_overrides = kubelet_overrides::foreign(host);
         report.sysctl_overrides = running::sysctl_overrides(host);
+        report.ignores_registries = registry_hosts::is_ignored(host, &report.container_runtime);
         report.api_endpoints = kubeconfigs::endpoints(host);
         let api_server = manifest::parse(&read_text(host, &API.manifest()));
         report.has_encryption_config = manifest::flag(&api_server, encryption::FLAG).is_some();
@@ -120,7 +124,7 @@ impl Kubeadm {
     /// file or a patch changes, and when a failed drift check is due for a retry.
     pub(crate) fn configuration_stamp(&self) -> u64 {
         let host = self.host.as_ref();
-        let own = [APPLIED_PATH, BASELINE, TRANSACTION].map(str::to_owned).to_vec();
+        let own = [APPLIED_PATH, BASELINE, TRANSACTION, registry_hosts::CONFIG].map(str::to_owned).to_vec();
         let paths =
             [own, kubeconfigs::paths().map(str::to_owned).collect(), delivered_files(host), patch_files(host)].concat();
         let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();

@@ -18,12 +18,12 @@ use super::services::proxy_variables;
 use super::{Convergence, Direction, File, HEADER, cannot_apply};
 use crate::instruction::JobKind;
 use crate::jobs::configuration::host::{HostRecord, Subsystem};
+use crate::jobs::configuration::registry_hosts::{CONFIG, HOSTS_DIR};
 use crate::jobs::update::Upgrade;
 use crate::jobs::update::runtime::{Runtime, SOCKET};
 use crate::jobs::{failed, write_failure};
 use crate::report::JobResult;
 
-const HOSTS_DIR: &str = "/etc/containerd/certs.d";
 const CA_FILE: &str = "ca-muster.crt";
 /// The registry name under which an endpoint is tested, so that no real pull uses untested settings.
 /// RFC 6761 reserves the domain.
@@ -197,8 +197,12 @@ impl Convergence<'_> {
         if !desired.settings.registries.is_empty() {
             job.require_containerd("registries").await?;
         }
+        let edited = Box::pin(self.runtime_config()).await;
+        if self.direction == Direction::Forward {
+            edited.clone()?;
+        }
         let (has_new_route, mut endpoints) = (self.record.needs_runtime_restart, Endpoint::required(desired));
-        let restarted = self.restart_runtime().await;
+        let restarted = edited.and(self.restart_runtime().await);
         if self.direction == Direction::Forward {
             restarted.clone()?;
             let previous = &self.record.applied;
@@ -344,9 +348,12 @@ impl Upgrade<'_> {
                     continue;
                 }
                 Err(Refusal::Ignored) => {
-                    let fix = format!(
-                        "set its registry config_path to \"{HOSTS_DIR}\" in /etc/containerd/config.toml, and restart it"
-                    );
+                    let setting = format!("its registry config_path to \"{HOSTS_DIR}\"");
+                    let fix = if configuration.settings.edit_runtime_config {
+                        format!("a file other than {CONFIG} overrides the edit, so set {setting} there")
+                    } else {
+                        format!("set host.editRuntimeConfig: true, or {setting} in {CONFIG}")
+                    };
                     return Err(cannot_apply(format!("containerd would ignore registries: {fix}")));
                 }
                 Err(Refusal::Credentials) if !authenticates_tokens && !error.contains("basic auth") => (

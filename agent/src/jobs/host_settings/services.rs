@@ -1,10 +1,14 @@
 //! Configures the proxy, the trust store, the time service and the SSH server, each with its own drop-in.
 
+use std::time::Duration;
+
+use muster_model::Cause;
 use muster_model::host::{HostConfiguration, certificates, split_url};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use tokio::time::Instant;
 
 use super::{Convergence, Direction, File, cannot_apply};
-use crate::host::commands::output;
+use crate::host::commands::{first_line, output};
 use crate::host::content::{read_text, sha256};
 use crate::host::{Host, PROXY_FILE};
 use crate::jobs::configuration::host::Subsystem;
@@ -24,6 +28,8 @@ const CHRONY_CONFIGS: [&str; 2] = ["/etc/chrony/chrony.conf", "/etc/chrony.conf"
 const CHRONY_TMPFILES: &str = "/etc/tmpfiles.d/muster-chrony.conf";
 const TIMESYNCD: [&str; 2] = ["/usr/lib/systemd/systemd-timesyncd", "/lib/systemd/systemd-timesyncd"];
 const TIMESYNCD_DROP_IN: &str = "/etc/systemd/timesyncd.conf.d/muster.conf";
+/// How long packages wait for the clock. chrony and systemd-timesyncd set it within seconds.
+const CLOCK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The name sorts first, because sshd uses the first value that it reads.
 const SSHD_DROP_IN: &str = "/etc/ssh/sshd_config.d/00-muster.conf";
 const ROOT_KEYS: &str = "/etc/ssh/muster-keys/root";
@@ -160,6 +166,29 @@ impl Convergence<'_> {
             job.restart_unit(if servers.is_empty() { "try-restart" } else { "restart" }, unit).await?;
         }
         Ok(())
+    }
+
+    /// Applies new time servers ahead of the packages, because apt refuses a signature from the future. Returns a
+    /// message if the clock is not synchronised with them, which need not mean that it is wrong.
+    pub(super) async fn set_clock(&mut self) -> Result<Option<&'static str>, JobResult> {
+        let (job, servers) = (self.job, &self.desired.settings.time_servers);
+        if servers.is_empty() || *servers == self.record.applied.settings.time_servers {
+            return Ok(None);
+        }
+        match self.time_servers().await {
+            // The packages may provide the time service. The step is repeated after them, and then reports this.
+            Err(JobResult::Failed(_)) => return Ok(None),
+            outcome => outcome?,
+        }
+        let (started_at, query) = (Instant::now(), ["show", "--property=NTPSynchronized", "--value"]);
+        let problem = "the clock is not synchronised with timeServers, and a slow one makes repositories look unsigned";
+        while first_line(job.host, "timedatectl", &query).await == "no" {
+            match job.pause(started_at, CLOCK_TIMEOUT, Cause::Unknown, problem).await {
+                Err(JobResult::Failed(_)) => return Ok(Some(problem)),
+                outcome => outcome?,
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the words of the setting `name` with which sshd would run.

@@ -2,6 +2,7 @@
 //! signatures. The agent never changes a machine's own repositories.
 
 mod distribution;
+mod openpgp;
 mod repository;
 
 use muster_model::Cause;
@@ -182,7 +183,13 @@ impl Upgrade<'_> {
     /// failed package lookup or download.
     fn with_repository_advice(&self, manager: Manager, outcome: JobResult) -> JobResult {
         let minor = minor(&self.target.version).unwrap_or_default();
+        let is_signature = |why: &str| ["signed", "signature", "gpg"].iter().any(|it| why.to_lowercase().contains(it));
         let advice = match self.repository_url(manager) {
+            Some(_) if matches!(&outcome, JobResult::Failed(failure) if is_signature(&failure.message)) => {
+                "Check spec.kubernetes.packageRepository.signingKey, and the machine's clock. If the key has been \
+                 extended, name a file with both copies of it"
+                    .to_owned()
+            }
             Some(url) => format!("Check spec.kubernetes.packageRepository, which selects {url}"),
             None => format!(
                 "Each minor version has its own repository: set spec.kubernetes.packageRepository, add the v1.{minor} \
@@ -190,6 +197,32 @@ impl Upgrade<'_> {
             ),
         };
         map_failure_message(outcome, |why| format!("{}. {advice}", why.trim_end_matches('.')))
+    }
+
+    /// Explains the failed `outcome` of a lookup or download of `programs`.
+    async fn explain(&self, manager: Manager, programs: &[Program], outcome: JobResult) -> JobResult {
+        let may_be_held = manager == Manager::Apt && matches!(outcome, JobResult::Failed(_));
+        let held = if may_be_held { self.held_dependencies(programs).await } else { Vec::new() };
+        if held.is_empty() {
+            return self.with_repository_advice(manager, outcome);
+        }
+        let (version, names) = (&self.target.version, held.join(" "));
+        let message =
+            format!("Kubernetes {version} needs newer versions of held packages: run `apt-mark unhold {names}`");
+        failed(Cause::PreflightFailed, message)
+    }
+
+    /// Returns the held packages that `programs` need in another version. apt moves only those that a command names.
+    async fn held_dependencies(&self, programs: &[Program]) -> Vec<String> {
+        let mut held = output(self.host, "apt-mark", &["showhold"]).await;
+        held.retain(|name| super::binaries::ALL.iter().all(|program| program.name != name));
+        if !held.is_empty() {
+            let simulated =
+                Box::pin(self.run_package_manager(Manager::Apt, &["--simulate", "--ignore-hold"], programs));
+            let steps = simulated.await.unwrap_or_default();
+            held.retain(|name| steps.iter().any(|step| step.starts_with(&format!("Inst {name} "))));
+        }
+        held
     }
 
     /// Checks that the packages of `programs` are available. Downloads only package lists.
@@ -200,7 +233,8 @@ impl Upgrade<'_> {
             Manager::Apt => Box::pin(self.check_deb_packages(programs)).await,
             Manager::Dnf(_) | Manager::Zypper => Box::pin(self.check_rpm_packages(manager, programs)).await,
         };
-        found.map_err(|outcome| self.with_repository_advice(manager, outcome))
+        let Err(outcome) = found else { return Ok(()) };
+        Err(Box::pin(self.explain(manager, programs, outcome)).await)
     }
 
     async fn check_deb_packages(&self, programs: &[Program]) -> Result<(), JobResult> {
@@ -262,9 +296,9 @@ impl Upgrade<'_> {
             Manager::Dnf(_) => &["--downloadonly", "--setopt=*.metadata_expire=0"],
             Manager::Apt | Manager::Zypper => &["--download-only"],
         };
-        self.run_package_manager(manager, flags, programs)
-            .await
-            .map_err(|outcome| self.with_repository_advice(manager, outcome))?;
+        if let Err(outcome) = self.run_package_manager(manager, flags, programs).await {
+            return Err(Box::pin(self.explain(manager, programs, outcome)).await);
+        }
         if manager == Manager::Apt && !self.is_install() && programs.contains(&KUBEADM) {
             let steps = self.run_package_manager(manager, &["--simulate"], &[KUBEADM]).await?;
             if steps.iter().any(|step| step.starts_with("Inst kubelet ")) {

@@ -17,10 +17,10 @@ use super::{OUTAGE_TIMEOUT, Upgrade};
 use crate::host::EntryKind;
 use crate::host::commands::first_line;
 use crate::host::content::read_text;
+use crate::jobs::configuration::registry_hosts::CONFIG;
 use crate::jobs::kubeadm::logs;
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
-use config::CONFIG;
 
 /// The directory in which network plugins expect the CNI plugins.
 pub(in crate::jobs) const CNI_DIR: &str = "/opt/cni/bin";
@@ -405,6 +405,11 @@ impl Upgrade<'_> {
         }
     }
 
+    /// Checks whether containerd serves the CRI. Its socket also answers if that plugin has failed.
+    pub(in crate::jobs) async fn serves_cri(&self) -> bool {
+        self.host.image_state(SOCKET, ANY_IMAGE).await.is_ok()
+    }
+
     /// Waits until the runtime serves the CRI.
     pub(in crate::jobs) async fn await_runtime(&self) -> Result<(), JobResult> {
         let started_at = Instant::now();
@@ -432,7 +437,7 @@ impl Upgrade<'_> {
         if !paths.iter().any(|path| path == CONFIG) {
             self.host.remove(CONFIG).map_err(write_failure(CONFIG))?;
         }
-        if has_changed || self.host.image_state(SOCKET, ANY_IMAGE).await.is_err() {
+        if has_changed || !self.serves_cri().await {
             self.restart_containerd().await?;
         }
         self.delete_checkpoint(CHANGING)

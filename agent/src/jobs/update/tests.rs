@@ -5,8 +5,10 @@ mod configuration_changes;
 mod credentials;
 mod downloads;
 mod effects;
+mod host_settings;
 mod kubeconfigs;
 mod node_software;
+mod package_managers;
 mod probe;
 mod repairs;
 mod rollbacks;
@@ -80,13 +82,8 @@ async fn execute_on(kubeadm: &Kubeadm, kind: JobKind, target: &Target, payload: 
     execute_argument(kubeadm, kind, JobArgument::Update(Box::new(target.clone())), payload).await
 }
 
-async fn execute_argument(
-    kubeadm: &Kubeadm,
-    kind: JobKind,
-    argument: JobArgument,
-    payload: Payload,
-) -> Result<(), Failure> {
-    let job = Job {
+fn mk_job(kind: JobKind, argument: JobArgument, payload: Payload) -> Job {
+    Job {
         key: Key { attempt: 1, step: "step".to_owned() },
         kind,
         mode: Mode::Fresh,
@@ -98,7 +95,16 @@ async fn execute_argument(
         limit: None,
         state_dir: "/nowhere".into(),
         stop: CancellationToken::new(),
-    };
+    }
+}
+
+async fn execute_argument(
+    kubeadm: &Kubeadm,
+    kind: JobKind,
+    argument: JobArgument,
+    payload: Payload,
+) -> Result<(), Failure> {
+    let job = mk_job(kind, argument, payload);
     let reporter = JobReporter::new(job.key.clone(), tokio::sync::mpsc::channel(1).0)
         .with_signer(Some(Arc::new(credentials::Signer)));
     match Box::pin(kubeadm.execute(job, &reporter)).await {

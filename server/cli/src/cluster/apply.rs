@@ -189,7 +189,7 @@ async fn review_plan(
         print_document(&response, &[], console)?;
         return Err(blocked);
     }
-    console.confirm("This rollout restarts components or evicts Pods. Apply the file?", false)?;
+    console.confirm("This rollout changes running nodes. Apply the file?", false)?;
     Ok(true)
 }
 

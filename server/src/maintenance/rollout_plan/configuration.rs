@@ -174,6 +174,23 @@ pub(super) fn check_sysctl_overrides(inputs: &Inputs<'_>, plan: &mut RolloutPlan
     plan.blockers.extend(overridden("a sysctl would be lost at the next boot", fix, all));
 }
 
+/// Adds a warning to `plan` about the nodes whose containerd would ignore their registries. It is no blocker, because
+/// only the agent's test pull shows what the running containerd reads.
+pub(super) fn check_ignored_registries(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
+    let would_ignore = |node: &&&Node| {
+        let is_exposed =
+            node.preflight.as_ref().is_some_and(|it| it.ignores_registries) && inputs.configures(node).host;
+        inputs.cluster.target_pool(node).filter(|_| is_exposed).is_some_and(|pool| {
+            let desired = inputs.cluster.configuration.desired().settings.for_host(&pool.name, &node.label(), &[]);
+            !desired.registries.is_empty() && !desired.edit_runtime_config
+        })
+    };
+    let Some(names) = format_names(inputs.nodes.iter().filter(would_ignore).map(|node| node.label())) else { return };
+    let what = format!("containerd would ignore host.registries, and so stop the rollout, on {names}");
+    let fix = fix!["set host.editRuntimeConfig: true, which makes it read /etc/containerd/certs.d"];
+    plan.warnings.push(Problem::of(ProblemKind::SettingOverridden, what).with_fix(fix));
+}
+
 /// Returns a blocker for each of the first nodes, given with what overrides its settings, and one for the others.
 fn overridden(what: &str, fix: &str, mut nodes: Vec<(String, String)>) -> Vec<Problem> {
     nodes.sort();

@@ -242,6 +242,30 @@ fn worker_that_was_left_behind_blocks_an_upgrade_that_would_break_the_version_sk
 }
 
 #[test]
+fn etcd_tag_with_a_digest_is_still_a_pin() {
+    let mut fixture = Fixture::new();
+    let tag = format!("3.5.26-0@sha256:{}", "0".repeat(64));
+    fixture.cluster.spec.kubeadm.cluster = json!({ "etcd": { "local": { "imageTag": tag } } });
+    assert!(fixture.plan(&[NEW]).blockers.iter().any(|it| it.what.contains("pins an older one")));
+}
+
+#[test]
+fn nodes_whose_containerd_would_ignore_registries_are_named_until_it_may_be_edited() {
+    for (may_edit, expected) in [(false, &["cp1, cp3"][..]), (true, &[][..])] {
+        let mut fixture = Fixture::new();
+        let ids = Vec::from_iter(fixture.state.nodes.values().filter(|it| it.label() != "cp2").map(|it| it.id.clone()));
+        for id in ids {
+            fixture.state.nodes.get_mut(&id).unwrap().preflight.as_mut().unwrap().ignores_registries = true;
+        }
+        let host = json!({ "registries": [{ "name": "a.org" }], "editRuntimeConfig": may_edit });
+        fixture.configure(|spec| spec.host = serde_json::from_value(host).unwrap());
+        let warnings = fixture.plan(&[]).warnings;
+        let named = warnings.iter().filter_map(|it| Some(it.what.split_once("stop the rollout, on ")?.1));
+        assert_eq!(Vec::from_iter(named), expected);
+    }
+}
+
+#[test]
 fn addon_that_kubeadm_has_not_installed_is_left_alone() {
     let mut fixture = Fixture::new();
     let mut inspection = json!(fixture.cluster.inspection_since(0).unwrap());
@@ -294,12 +318,4 @@ fn upgrade_is_blocked_by_a_pinned_etcd_that_the_target_cannot_start() {
     let mut fixture = Fixture::new();
     fixture.cluster.spec.kubeadm.cluster = json!({ "etcd": { "local": { "imageTag": "3.5.30-0" } } });
     assert_only_blocker(&fixture.plan(&[NEW]), "pins etcd 3.5");
-}
-
-#[test]
-fn etcd_tag_with_a_digest_is_still_a_pin() {
-    let mut fixture = Fixture::new();
-    let tag = format!("3.5.26-0@sha256:{}", "0".repeat(64));
-    fixture.cluster.spec.kubeadm.cluster = json!({ "etcd": { "local": { "imageTag": tag } } });
-    assert!(fixture.plan(&[NEW]).blockers.iter().any(|it| it.what.contains("pins etcd 3.5")));
 }

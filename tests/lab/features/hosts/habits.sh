@@ -55,8 +55,6 @@ publish_repositories() {
   deb_package lab lab-slow 1
   publish_library 1
   publish lab-security
-  serve_repository
-  retry 10 in_lab curl -sf "$APT_URL"
 }
 boot_n1() {
   HABITS=rhel machine n1
@@ -209,6 +207,8 @@ pods_reach_each_other() {
 section "the firewalls block the joins"
 publish_repositories
 for_each boot n1 n2
+serve_repository
+retry 10 in_lab curl -sf "$APT_URL"
 serve
 cat >"$WORK/given.yaml" <<END
 apiVersion: muster/v1

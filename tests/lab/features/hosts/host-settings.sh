@@ -250,7 +250,7 @@ test_own-runtime() {
   agent_arguments n4 run --no-privileged-settings
   node exec n4 install -D -m 644 /dev/stdin "$file" <<<'# Theirs'
   agent n4
-  check_eventually 120 "the machine says what its runtime would ignore" yes describe_matches n4 'would ignore registries: set its registry config_path'
+  check_eventually 120 "the machine says what its runtime would ignore" yes describe_matches n4 'would ignore registries: set host.editRuntimeConfig'
   printf '[plugins."io.containerd.grpc.v1.cri".registry]\n  config_path = "/etc/containerd/certs.d"\n' |
     node exec n4 sh -c 'cat >>/etc/containerd/config.toml && systemctl restart containerd'
   config=$(node exec n4 cat /etc/containerd/config.toml)

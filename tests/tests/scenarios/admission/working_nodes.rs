@@ -149,7 +149,7 @@ fn applying_a_cluster_file_asks_for_confirmation_before_deleting_a_pool_that_has
     let fixture = Fixture::new()?;
     let _worker = fixture.worker("w1")?;
     let moved = fixture.file("moved.yaml", &prod().pool("gpu", "worker", "token", &["w1"]).text())?;
-    let printed = fixture.refused(&format!("cluster apply -f {moved}"), "evicts Pods. Apply the file?")?;
+    let printed = fixture.refused(&format!("cluster apply -f {moved}"), "running nodes. Apply the file?")?;
     ensure!(printed.contains("moves them from pool worker to pool gpu): w1"), "{printed}");
     let today = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]);
     let today = today.pool("worker", "worker", "token", &["w1"]).pool("gpu", "worker", "token", &[]);

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
+use crate::host::LINES_MAX;
 use crate::jobs::preflight::network::CNI_INTERFACE_PREFIXES;
 
 /// Name prefixes of the bridges of Docker and libvirt.
@@ -157,8 +158,11 @@ impl Networks {
 }
 
 impl Ruleset {
-    /// Parses the output of `iptables -S`. Without its first lines, nothing counts as blocked.
+    /// Parses the output of `iptables -S`. If it is missing or truncated, nothing counts as blocked.
     pub(super) fn of_iptables(lines: &[String]) -> Self {
+        if lines.len() >= LINES_MAX {
+            return Self::default();
+        }
         let dropping = |chain: &'static str| lines.contains(&format!("-P {chain} DROP")).then_some(chain);
         let mut ruleset = Self { input: dropping("INPUT"), forward: dropping("FORWARD"), ..Self::default() };
         for line in lines {

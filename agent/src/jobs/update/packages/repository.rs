@@ -10,6 +10,8 @@ use muster_model::maintenance::upgrade::NamedFile;
 use muster_model::release::repository::{SigningKey, expand};
 
 use super::Manager;
+use super::openpgp::{self, Key};
+use crate::host::commands::output;
 use crate::instruction::JobKind;
 use crate::jobs::update::Upgrade;
 use crate::jobs::update::checkpoint::STAGE;
@@ -36,14 +38,17 @@ impl Upgrade<'_> {
 
     /// Writes the repository's definition, and returns the global options that make `manager` use
     /// it. Returns no options if the cluster file has no repository.
-    pub(super) async fn configure_repository(&self, manager: Manager) -> Result<Vec<String>, JobResult> {
+    pub(in crate::jobs::update) async fn configure_repository(
+        &self,
+        manager: Manager,
+    ) -> Result<Vec<String>, JobResult> {
         let (Some(repository), Some(url)) = (&self.target.package_repository, self.repository_url(manager)) else {
             return Ok(Vec::new());
         };
         repository.check().map_err(|why| failed(Cause::InvalidConfiguration, format!("packageRepository: {why}")))?;
         self.write_repository_file("lists/partial/.made", b"")?;
         let key = match &repository.signing_key {
-            Some(key) => Some(Box::pin(self.fetch_signing_key(key, manager)).await?),
+            Some(key) => Some(Box::pin(self.install_signing_key(key, manager)).await?),
             None => None,
         };
         if manager == Manager::Apt {
@@ -58,9 +63,6 @@ impl Upgrade<'_> {
                 // By default, `apt-get update` succeeds if a repository is unreachable.
                 "-oAPT::Update::Error-Mode=any".to_owned(),
             ]);
-        }
-        if let Some(path) = key.as_deref().filter(|_| self.job.kind != JobKind::CheckUpdate) {
-            self.run("rpm", &["--import", path]).await?;
         }
         // Cached metadata is stored by repository ID, so each version needs its own.
         let id = format!("muster-{}", self.target.version.replace('+', "_"));
@@ -89,8 +91,57 @@ impl Upgrade<'_> {
         Ok(copies)
     }
 
-    /// Copies the signing key into [`DIRECTORY`] after verifying its digest, and returns its path.
-    async fn fetch_signing_key(&self, key: &SigningKey, manager: Manager) -> Result<String, JobResult> {
+    /// Writes the signing key into [`DIRECTORY`] in the form that `manager` needs, and returns its path.
+    async fn install_signing_key(&self, key: &SigningKey, manager: Manager) -> Result<String, JobResult> {
+        let copies = self.fetch_signing_key(key, manager).await?;
+        if manager == Manager::Apt {
+            // apt 2.6 uses the first copy of a key. apt 3 needs the one that was valid when the repository was signed.
+            self.write_repository_file("key.gpg", &Vec::from_iter(copies.iter().map(Key::binary)).concat())?;
+            return Ok(format!("{DIRECTORY}/key.gpg"));
+        }
+        let mut newest: Vec<Key> = Vec::new();
+        for copy in copies {
+            newest.extend((!newest.iter().any(|key| key.is_copy_of(&copy))).then_some(copy));
+        }
+        self.write_repository_file("key.asc", String::from_iter(newest.iter().map(Key::armoured)).as_bytes())?;
+        for key in newest.iter().filter(|_| self.job.kind != JobKind::CheckUpdate) {
+            self.import_into_rpm(key).await?;
+        }
+        Ok(format!("{DIRECTORY}/key.asc"))
+    }
+
+    /// Returns the copies of `key` that rpm has, each with the name of its `gpg-pubkey` package.
+    async fn copies_in_rpm(&self, key: &Key) -> Vec<(String, Key)> {
+        let format = "--queryformat=%{NAME}-%{VERSION}-%{RELEASE}\\n%{DESCRIPTION}\\n";
+        let listed = output(self.host, "rpm", &["--query", format, "gpg-pubkey"]).await.join("\n");
+        let read = |entry: &str| {
+            let name = entry.lines().find(|line| line.starts_with("gpg-pubkey-"))?;
+            Some((name.to_owned(), openpgp::parse(entry.as_bytes())?.into_iter().find(|it| it.is_copy_of(key))?))
+        };
+        listed.split_inclusive(openpgp::END).filter_map(read).collect()
+    }
+
+    /// Makes rpm trust `key`, unless it has a copy that is at least as new.
+    async fn import_into_rpm(&self, key: &Key) -> Result<(), JobResult> {
+        let stored = self.copies_in_rpm(key).await;
+        if stored.iter().any(|(_, copy)| !copy.is_older_copy_of(key)) {
+            return Ok(());
+        }
+        self.write_repository_file("import.asc", key.armoured().as_bytes())?;
+        let path = format!("{DIRECTORY}/import.asc");
+        // This comes first, so that a key that rpm refuses replaces nothing.
+        self.run("rpm", &["--import", &path]).await?;
+        // Before version 6, rpm succeeds and keeps the copy that it has.
+        for (name, _) in self.copies_in_rpm(key).await.iter().filter(|(_, copy)| copy.is_older_copy_of(key)) {
+            self.reporter.line(format!("[fetch] replacing {name} with the newer copy in signingKey"));
+            self.run("rpm", &["--erase", "--allmatches", name]).await?;
+            self.run("rpm", &["--import", &path]).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads the signing key after verifying its digest. Returns its keys, the newest copies first.
+    async fn fetch_signing_key(&self, key: &SigningKey, manager: Manager) -> Result<Vec<Key>, JobResult> {
         let mut source = expand(&key.url, &self.target.version, manager.format());
         if !key.sha256.is_empty() {
             let (name, sha256) = ("signingKey".to_owned(), key.sha256.clone());
@@ -106,10 +157,11 @@ impl Upgrade<'_> {
                 format!("cannot read the signing key {source}: {error}; correct packageRepository.signingKey");
             failed(Cause::InvalidConfiguration, message)
         })?;
-        // apt derives a key's encoding from the file name.
-        let name = if content.trim_ascii_start().starts_with(b"-----BEGIN") { "key.asc" } else { "key.gpg" };
-        self.write_repository_file(name, &content)?;
-        Ok(format!("{DIRECTORY}/{name}"))
+        openpgp::parse(&content).ok_or_else(|| {
+            let problem =
+                "packageRepository.signingKey is not an OpenPGP public key: name the output of `gpg --export`";
+            failed(Cause::InvalidConfiguration, problem)
+        })
     }
 
     fn write_repository_file(&self, name: &str, content: &[u8]) -> Result<(), JobResult> {

@@ -8,13 +8,12 @@ use serde_json::Value;
 use super::{CNI_DIR, Runtime, RuntimeChange, SOCKET, STAGED_CONTAINERD};
 use crate::host::content::read_text;
 use crate::host::{Host, ImageState};
+use crate::jobs::configuration::registry_hosts::{CONFIG, HOSTS_DIR};
 use crate::jobs::update::Upgrade;
 use crate::jobs::update::binaries::KUBEADM;
 use crate::jobs::update::installed::{checksum, generated_body, with_header};
 use crate::jobs::{failed, write_failure};
 use crate::report::JobResult;
-
-pub(super) const CONFIG: &str = "/etc/containerd/config.toml";
 
 /// The directory of the drop-ins that a generated configuration imports. NVIDIA's toolkit writes there.
 const DROP_INS: &str = "/etc/containerd/conf.d";
@@ -91,7 +90,7 @@ imports = ["{DROP_INS}/*.toml"]
   SystemdCgroup = {systemd_cgroups}
 
 [plugins."{images}".registry]
-  config_path = "/etc/containerd/certs.d"
+  config_path = "{HOSTS_DIR}"
 "#
         )
     }
@@ -265,15 +264,21 @@ impl Upgrade<'_> {
         }
     }
 
+    /// Copies a configuration that the agent did not write, before it changes that.
+    pub(in crate::jobs) fn save_copy_of_runtime_config(&self) -> Result<(), JobResult> {
+        let copy = format!("{CONFIG}.{}.bak", checksum(&read_text(self.host, CONFIG)));
+        let saved = self.host.read(CONFIG).and_then(|content| self.host.write_atomic(&copy, 0o600, &content));
+        saved.map_err(write_failure(&copy))?;
+        self.reporter.line(format!("[runtime] replacing {CONFIG}; the previous file is {copy}"));
+        Ok(())
+    }
+
     /// Writes the configuration of `change`, after saving a file that the agent did not write.
     pub(super) fn write_runtime_config(&self, change: &RuntimeChange) -> Result<(), JobResult> {
         let current = read_text(self.host, CONFIG);
         let Some(text) = change.config.as_ref().filter(|text| **text != *current) else { return Ok(()) };
         if self.host.exists(CONFIG) && generated_body(&current).is_none() {
-            let copy = format!("{CONFIG}.{}.bak", checksum(&current));
-            let saved = self.host.read(CONFIG).and_then(|content| self.host.write_atomic(&copy, 0o600, &content));
-            saved.map_err(write_failure(&copy))?;
-            self.reporter.line(format!("[runtime] replacing {CONFIG}; the previous file is {copy}"));
+            self.save_copy_of_runtime_config()?;
         }
         self.reporter.line(format!("[install] {CONFIG}"));
         self.host.write_atomic(CONFIG, 0o644, text.as_bytes()).map_err(write_failure(CONFIG))

@@ -74,7 +74,7 @@ async fn missing_coredns_image_is_tolerated_only_on_an_imported_worker_without_a
 #[tokio::test(start_paused = true)]
 async fn apt_uses_the_configured_package_repository_only_if_its_signing_key_has_the_expected_digest() {
     let (host, mut target) = mk_machine(false);
-    let NamedFile { url, sha256, .. } = mk_file("key", "key");
+    let (url, sha256) = (mk_file("key", "key").url, mk_file("key", scripted::SIGNING_KEY).sha256);
     let repository = |url: String| PackageRepository {
         url: "http://packages/v{minor}/{format}/".to_owned(),
         signing_key: Some(SigningKey { url, sha256: sha256.clone() }),

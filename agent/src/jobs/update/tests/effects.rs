@@ -13,7 +13,7 @@ use super::scripted::Deaf;
 use super::*;
 use crate::instruction::PayloadFile;
 
-fn payload(path: &str, content: &Value) -> Payload {
+pub(super) fn payload(path: &str, content: &Value) -> Payload {
     let content = Zeroizing::new(content.to_string().into_bytes());
     Payload {
         files: vec![PayloadFile { path: path.to_owned(), mode: 0o600, content, transient: true }],

@@ -87,6 +87,9 @@ fn render_manifest(name: &str, cluster: &Value, kubeadm: &str) -> String {
     pod.to_string()
 }
 
+/// An OpenPGP key with one packet.
+pub(super) const SIGNING_KEY: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n\nmAEB\n-----END PGP PUBLIC KEY BLOCK-----";
+
 /// A part of the machine that reports success without an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Deaf {
@@ -470,6 +473,7 @@ impl World {
                 );
             }
             ("curl", [.., "--head", _]) => return Ok("HTTP/1.1 200 OK\nContent-Length: 104857600".to_owned()),
+            ("curl", [.., to, _, "http://files/key"]) => self.write(to, SIGNING_KEY),
             ("curl", [.., to, _, url]) => self.write(to, url.rsplit('/').next().unwrap()),
             ("ctr", [_, _, _, "leases", ..]) => {}
             ("ctr", [.., archive]) => {
@@ -482,6 +486,7 @@ impl World {
             ("env", [.., "madison", _]) => {
                 return Ok("a | 1.34.30-1.1 | b\na | 1.34.3-1.1 | b\na | 1.34.2-1.1 | b".to_owned());
             }
+            ("timedatectl", _) => return Ok("no".to_owned()),
             ("apt-mark", ["showhold"]) => return Ok(self.held.iter().map(|name| format!("{name}\n")).collect()),
             ("apt-mark", [_, names @ ..]) => self.held.extend(names.iter().map(|name| (*name).to_owned())),
             ("env", _) => self.apt_get(words),

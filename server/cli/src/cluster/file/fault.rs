@@ -60,6 +60,10 @@ fn describe_yaml_error(error: &Error) -> String {
         Error::DuplicateMappingKey { key: Some(key), .. } => format!("duplicate key {key:?}"),
         Error::MultipleDocuments { .. } => "a cluster file must contain exactly one YAML document".to_owned(),
         Error::Eof { .. } => "the file is empty or truncated".to_owned(),
+        // YAML has integers of any size, but the free-form fields are stored as JSON.
+        Error::Message { msg, .. } if msg == "JSON number out of range" => {
+            "this number has more than 64 bits: put it in quotes".to_owned()
+        }
         other => without_position(&other.render_with_formatter(&serde_saphyr::UserMessageFormatter)),
     };
     message.lines().map(plain).collect::<Vec<_>>().join(" ")

@@ -170,6 +170,10 @@ fn missing_and_mistyped_fields_are_reported() {
     check_refused(&FILE.replace("kind: Cluster", "kind: Pool"), "cluster.yaml:2:7: kind is \"Pool\", only Cluster");
     check_refused(&FILE.replace("init: {}", "init: [1]"), "cluster.yaml:21:");
     check_refused(&FILE.replace("count: 3", "count: three"), "cluster.yaml:9:");
+    check_refused(
+        &FILE.replace("maxPods: 200", "maxPods: 20000000000000000000"),
+        "cluster.yaml:21:100: this number has more than 64 bits: put it in quotes",
+    );
     check_refused(&format!("{FILE}kind: Cluster\n"), "cluster.yaml:22:1: duplicate key \"kind\"");
     check_refused(&format!("{FILE}---\n{FILE}"), "cluster.yaml:");
 }
