@@ -7,9 +7,12 @@ use serde_json::Value;
 use crate::{
     Admission, ClusterSpec, Discovery, Pool, Role,
     document::INTEGER_MAX,
-    names::{check_addresses, check_label, check_subdomain, check_subnets},
+    names::{check_addresses, check_label, check_subdomain, check_subnets, is_label_key, is_label_value},
     naming::NamePattern,
 };
+
+/// The maximum number of a cluster's labels, which lists show in one cell.
+const LABELS_MAX: usize = 64;
 
 /// A validation error for one field of a spec.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -69,6 +72,7 @@ impl ClusterSpec {
         let mut faults = Faults::default();
         let kubernetes = &self.kubernetes;
         faults.check("metadata.name", check_label(&self.name));
+        self.check_labels(&mut faults);
         for (field, subnet) in [("podSubnet", &kubernetes.pod_subnet), ("serviceSubnet", &kubernetes.service_subnet)] {
             if !subnet.is_empty() {
                 faults.check(&format!("spec.kubernetes.{field}"), check_subnets(subnet));
@@ -128,6 +132,20 @@ impl ClusterSpec {
             faults.add(&format!("spec.kubeadm.{name}"), "must be an object");
         }
         faults.0
+    }
+
+    fn check_labels(&self, faults: &mut Faults) {
+        if self.labels.len() > LABELS_MAX {
+            return faults.add("metadata.labels", format!("a cluster can have at most {LABELS_MAX} labels"));
+        }
+        for (key, value) in self.labels.iter().filter(|(key, value)| !is_label_key(key) || !is_label_value(value)) {
+            let problem = format!(
+                "{key:?}: {value:?} is not a valid label: use at most 63 letters, digits, '-', '_' and '.', as in \
+                 env: staging"
+            );
+            let field = if is_label_key(key) { format!("metadata.labels.{key}") } else { "metadata.labels".to_owned() };
+            faults.add(&field, problem);
+        }
     }
 
     /// Validates a pool's admission and discovery settings, and records errors in `faults`. For

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{ClusterSpec, document::item_key};
 
@@ -31,14 +31,16 @@ impl ClusterSpec {
     #[must_use]
     pub fn changed_fields(&self, new: &Self) -> Vec<FieldChange> {
         let mut lines = Vec::new();
+        compare("metadata.labels", Some(&json!(self.labels)), Some(&json!(new.labels)), &mut lines);
         compare("spec", Some(&self.to_compact_json()), Some(&new.to_compact_json()), &mut lines);
         lines
     }
 
     /// Converts the spec to JSON in which each listed node is a string of JSON. As objects, 5,000 nodes
-    /// would take 9 MiB.
+    /// would take 9 MiB. Omits the labels, which a cluster file has under `metadata`.
     fn to_compact_json(&self) -> Value {
         let mut spec = self.clone();
+        spec.labels.clear();
         let lists: Vec<_> = spec.pools.iter_mut().map(|pool| std::mem::take(&mut pool.nodes)).collect();
         let mut json = spec.to_json();
         let pools = json.get_mut("pools").and_then(Value::as_array_mut).into_iter().flatten();
@@ -121,8 +123,6 @@ fn text(value: Option<&Value>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn mk_pool(name: &str, count: u32) -> Value {
@@ -138,6 +138,15 @@ mod tests {
     fn equal_specs_have_empty_diff() {
         let spec = json!({ "pools": [mk_pool("worker", 3)] });
         assert_eq!(changes(&spec, &spec), Vec::<String>::new());
+    }
+
+    #[test]
+    fn labels_are_shown_at_their_place_in_the_cluster_file() {
+        let (old, new) = (json!({ "labels": { "env": "staging" } }), json!({ "labels": { "site": "ams" } }));
+        assert_eq!(
+            changes(&old, &new),
+            ["metadata.labels.env: staging → (none)", "metadata.labels.site: (none) → ams"]
+        );
     }
 
     #[test]

@@ -90,6 +90,10 @@ pub struct ClusterSpec {
     /// under `metadata`.
     #[serde(skip_serializing_if = "is_default")]
     pub name: String,
+    /// The labels by which selectors match the cluster. The cluster file sets them under `metadata`.
+    /// Only a fleet administrator can change them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub labels: BTreeMap<String, String>,
     /// The cluster-wide Kubernetes settings.
     #[serde(skip_serializing_if = "is_default")]
     pub kubernetes: Kubernetes,

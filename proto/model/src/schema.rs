@@ -16,7 +16,8 @@ use crate::{
 pub fn cluster_file() -> Value {
     let mut generator = SchemaSettings::draft07().into_generator();
     let mut spec = ClusterSpec::json_schema(&mut generator).to_value();
-    let name = spec["properties"].as_object_mut().and_then(|fields| fields.remove("name"));
+    let [name, labels] =
+        ["name", "labels"].map(|field| spec["properties"].as_object_mut().and_then(|fields| fields.remove(field)));
     json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": "Muster cluster file",
@@ -30,7 +31,7 @@ pub fn cluster_file() -> Value {
                 "type": "object",
                 "additionalProperties": false,
                 "required": ["name"],
-                "properties": { "name": name },
+                "properties": { "name": name, "labels": labels },
             },
             "spec": spec,
         },

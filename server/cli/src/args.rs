@@ -39,6 +39,7 @@ pub use crate::node::args::{
 };
 pub use crate::operation::OperationCommand;
 pub use crate::os_image::OsImageCommand;
+pub use crate::selection::{ChangeArgs, Selection};
 pub use crate::server::args::{
     AddUserArgs, ApproveServerArgs, CaCommand, CreateServerTokenArgs, FinishCaRotationArgs, FinishServerUpgradeArgs,
     InitServerArgs, JoinServerArgs, ListServersArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServerArgs,
@@ -54,7 +55,7 @@ pub use local::{
     VersionArgs,
 };
 pub use options::parse;
-pub use read::{DescribeArgs, EventsArgs, LogsArgs, WaitArgs};
+pub use read::{DescribeArgs, EventsArgs, LogsArgs, StatusArgs, WaitArgs};
 
 /// Provision and maintain Kubernetes clusters on bare metal
 #[derive(Debug, Parser)]
@@ -89,6 +90,9 @@ pub enum Command {
     /// Create, import, upgrade and manage clusters
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Create or update clusters from files (same as `muster cluster apply`)
+    #[command(hide = true)]
+    Apply(ApplyArgs),
     /// Configure kubectl for a cluster, with automatically renewed certificates
     Kubeconfig(KubeconfigArgs),
     /// List and remove members of a cluster's etcd
@@ -133,7 +137,7 @@ pub enum Command {
     /// Serve the web dashboard and print its link
     Dashboard(DashboardArgs),
     /// Show a fleet health summary; exits with 9 if manual action is needed
-    Status,
+    Status(StatusArgs),
     /// Diagnose problems on this host and in its fleet, and suggest fixes
     Doctor(DoctorArgs),
     /// Create a support bundle with secrets redacted

@@ -8,6 +8,7 @@ mod delete;
 pub mod file;
 pub(crate) mod gitops;
 pub(crate) mod import;
+mod inputs;
 mod managed_files;
 mod node_tokens;
 pub mod output;
@@ -16,7 +17,7 @@ pub(crate) mod restore;
 pub(crate) mod sources;
 
 use muster_model::Role;
-use muster_proto::admin::v1::Cluster;
+use muster_proto::admin::v1::{Cluster, maintain_nodes_request::Action};
 
 use crate::client::Session;
 use crate::cluster::args::ClusterCommand;
@@ -24,9 +25,9 @@ use crate::cluster::output::describe_cluster;
 use crate::console::{Console, plain};
 use crate::enrolment::EnrolmentEndpoint;
 use crate::exit::{Exit, Failure};
-use crate::maintenance::rollout;
+use crate::maintenance::{clusters, rollout};
 use crate::show::{self, listing};
-use crate::{certificate_renewal, etcd_backup};
+use crate::{certificate_renewal, etcd_backup, selection};
 
 pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
@@ -61,21 +62,28 @@ pub(super) async fn run(
         }
         ClusterCommand::RotateCa(args) => Box::pin(crate::ca_rotation::run(&args, chosen, session, console)).await?,
         ClusterCommand::Upgrade(args) => Box::pin(rollout::upgrade(&args, chosen, session, console)).await?,
-        ClusterCommand::Pause { name } => {
-            rollout::send_maintenance_action(name.as_deref().or(chosen), rollout::Action::Pause, session, console)
-                .await?
+        ClusterCommand::Patch(args) => {
+            Box::pin(clusters::maintain(args.updates.action(), &args.nodes, chosen, session, console)).await?
         }
-        ClusterCommand::Resume { name } => {
-            rollout::send_maintenance_action(name.as_deref().or(chosen), rollout::Action::Resume, session, console)
-                .await?
+        ClusterCommand::Reboot(args) => {
+            Box::pin(clusters::maintain(Action::Reboot, &args, chosen, session, console)).await?
         }
-        ClusterCommand::List => listing::show(&session.clusters("").await?, false, console)?,
+        ClusterCommand::Pause(args) => {
+            Box::pin(rollout::control(rollout::Action::Pause, &args, chosen, session, console)).await?
+        }
+        ClusterCommand::Resume(args) => {
+            Box::pin(rollout::control(rollout::Action::Resume, &args, chosen, session, console)).await?
+        }
+        ClusterCommand::List { selector: None } => listing::show(&session.clusters("").await?, false, console)?,
+        ClusterCommand::List { selector: Some(selector) } => {
+            listing::show(&selection::matching(&selector, session).await?, false, console)?
+        }
         ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,
         ClusterCommand::Restore(args) => Box::pin(restore::run(&args, session, console)).await?,
         ClusterCommand::AcceptData { name, yes } => {
             Box::pin(restore::accept_data(&name, yes, session, console)).await?
         }
-        ClusterCommand::Snapshot(command) => Box::pin(etcd_backup::run(command, session, console)).await?,
+        ClusterCommand::Snapshot(command) => Box::pin(etcd_backup::run(command, chosen, session, console)).await?,
         ClusterCommand::Describe { name } => {
             let cluster = session.cluster(&name).await?;
             describe_cluster(&cluster, session, console).await?;

@@ -161,13 +161,14 @@ pub(crate) async fn call(
         Command::Agent(command) => Box::pin(crate::agent::run(command, session, cluster, console)).await,
         Command::OsImage(command) => Box::pin(os_image::run(command, session, console)).await,
         Command::Cluster(command) => cluster::run(command, session, cluster, console).await,
+        Command::Apply(args) => Box::pin(cluster::run(ClusterCommand::Apply(args), session, cluster, console)).await,
         Command::JoinCommand(args) => join_command::run(&args, session, cluster, console).await,
         Command::Token(command) => token::run(command, session, cluster, console).await,
         Command::Get(args) | Command::Nodes(args) | Command::Node(NodeCommand::List(args)) => {
             get::run(&args, session, cluster, console).await
         }
         Command::Describe(args) => describe::run(&args, session, cluster, console).await,
-        Command::Status => status::run(session, console).await,
+        Command::Status(args) => status::run(args.selector.as_ref(), session, console).await,
         Command::Wait(args) => wait::run(&args, session, globals, console).await,
         Command::Events(args) => events::run(&args, session, cluster, console).await,
         Command::Logs(args) => events::logs(&args, session, cluster, console).await,

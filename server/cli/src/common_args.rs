@@ -109,7 +109,7 @@ pub struct GetArgs {
     ///
     /// Nodes can also be selected by their self-reported hostname or serial number.
     pub id: Option<String>,
-    /// Label selector, e.g. rack=r1,zone!=b,disk; node labels are self-reported
+    /// Label selector, e.g. env=prod or rack=r1,zone!=b,disk; node labels are self-reported
     #[arg(short = 'l', long, value_name = "LABELS", value_parser = LabelQuery::parse)]
     pub selector: Option<LabelQuery>,
     /// Show only nodes of this pool, including those pending approval

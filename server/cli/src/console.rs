@@ -70,6 +70,24 @@ impl Console {
         }
     }
 
+    /// Returns a console for messages about one of several subjects, such as a cluster. Each message
+    /// begins with `subject`. It has no input, draws no progress, and discards data.
+    pub(super) fn with_prefix(&self, subject: &str) -> Self {
+        Self {
+            out: Box::new(std::io::sink()),
+            err: self.err.with_prefix(subject),
+            input: Box::new(std::io::empty()),
+            read_hidden: self.read_hidden,
+            interactive: false,
+            progress: false,
+            format: self.format,
+            colour: false,
+            quiet: self.quiet,
+            verbose: self.verbose,
+            clock: self.clock,
+        }
+    }
+
     /// Returns the current time, for displaying ages and deadlines.
     pub(super) fn now(&self) -> Timestamp {
         (self.clock)()

@@ -2,13 +2,14 @@
 
 pub(crate) mod args;
 pub mod output;
+mod several;
 
 use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::path::Path;
 
 use muster_proto::admin::v1::{
-    EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,
+    Cluster, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,
 };
 use muster_secrets::backup::Encryptor;
 
@@ -17,25 +18,37 @@ use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, format_timestamp, plain};
 use crate::etcd_backup::args::SnapshotCommand;
 use crate::exit::{Exit, Failure};
+use crate::selection::{self, Selection};
 use crate::show::listing::show;
 use crate::{backup, new_file};
 
 /// The noun used for the output file in the "already exists" error message.
 const FILE_NOUN: &str = "export";
 
-pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &mut Console) -> Result<(), Failure> {
+pub(super) async fn run(
+    command: SnapshotCommand,
+    chosen: Option<&str>,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
     match command {
-        SnapshotCommand::Take { name, node, without_quorum } => {
-            let request = TakeEtcdSnapshotRequest { cluster: name, node: node.unwrap_or_default(), without_quorum };
-            show_taken(take(request, session, console).await?, console)
+        SnapshotCommand::Take { change, .. } if change.needs_plan() => {
+            Box::pin(several::take(&change, chosen, session, console)).await
         }
-        SnapshotCommand::List { name } => {
-            let snapshots = session.cluster(&name).await?.snapshots.unwrap_or_default();
-            show(&snapshots.items, false, console)?;
-            snapshots.items.last().into_iter().for_each(|newest| warn_of_stale_pki(newest, console));
-            if !snapshots.problem.is_empty() {
-                console.warn(&format!("cannot take new snapshots: {}", plain(&snapshots.problem)));
-            }
+        SnapshotCommand::Take { change, node, without_quorum } => {
+            let cluster = session.chosen_cluster(change.clusters.name.as_deref().or(chosen)).await?.id;
+            let request = TakeEtcdSnapshotRequest { cluster, node: node.unwrap_or_default(), without_quorum };
+            let taken = take(request, session, console).await?;
+            check_taken(&taken, console)?;
+            show(&[taken], true, console)
+        }
+        SnapshotCommand::List(Selection { selector: Some(selector), .. }) => {
+            several::list(&selection::matching(&selector, session).await?, console)
+        }
+        SnapshotCommand::List(Selection { name, selector: None }) => {
+            let cluster = session.chosen_cluster(name.as_deref().or(chosen)).await?;
+            show(cluster.snapshots.as_ref().map_or(&[][..], |all| all.items.as_slice()), false, console)?;
+            warn_of_problems(&cluster, console);
             Ok(())
         }
         SnapshotCommand::Pin { name, number } => {
@@ -74,7 +87,17 @@ pub async fn take_quietly(request: TakeEtcdSnapshotRequest, session: &Session) -
     taken.ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call before the etcd snapshot was stored"))
 }
 
-fn show_taken(taken: EtcdSnapshot, console: &mut Console) -> Result<(), Failure> {
+/// Warns about the cluster's newest snapshot, and about what prevents new ones.
+fn warn_of_problems(cluster: &Cluster, console: &mut Console) {
+    let Some(snapshots) = &cluster.snapshots else { return };
+    snapshots.items.last().into_iter().for_each(|newest| warn_of_stale_pki(newest, console));
+    if !snapshots.problem.is_empty() {
+        console.warn(&format!("cannot take new snapshots: {}", plain(&snapshots.problem)));
+    }
+}
+
+/// Checks that the servers have kept a new snapshot, and prints the warnings about it.
+fn check_taken(taken: &EtcdSnapshot, console: &mut Console) -> Result<(), Failure> {
     if taken.number == 0 {
         let (node, revision) = (plain(&taken.node_name), taken.revision);
         let problem = format!(
@@ -83,9 +106,9 @@ fn show_taken(taken: EtcdSnapshot, console: &mut Console) -> Result<(), Failure>
         );
         return Err(Failure::new(Exit::Failed, problem));
     }
-    warn_if_suspect(&taken, console);
-    warn_of_stale_pki(&taken, console);
-    show(&[taken], true, console)
+    warn_if_suspect(taken, console);
+    warn_of_stale_pki(taken, console);
+    Ok(())
 }
 
 async fn export(

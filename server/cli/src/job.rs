@@ -11,7 +11,7 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::job::args::JobCommand;
-use crate::show::listing::show;
+use crate::show::listing::{ClusterColumn, show, show_with};
 
 pub(super) async fn run(
     JobCommand::List { node }: JobCommand,
@@ -24,7 +24,9 @@ pub(super) async fn run(
         None => String::new(),
     };
     let request = ListJobsRequest { cluster: cluster.unwrap_or_default().to_owned(), node, ..Default::default() };
-    show(&session.list(&request).await?, false, console)?;
+    let jobs = session.list(&request).await?;
+    let column = ClusterColumn::of::<Job>(session, cluster, console.format).await?;
+    show_with(&jobs, false, column, console)?;
     Ok(Exit::Done)
 }
 

@@ -59,6 +59,7 @@ pub mod node;
 pub mod operation;
 mod os_image;
 mod power;
+mod selection;
 mod server;
 pub mod show;
 mod snippet;

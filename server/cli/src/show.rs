@@ -13,6 +13,8 @@ pub use muster_health::show::{
     is_upgrade, label, phase_reason, rollout_participle, running_rollout, step,
 };
 
+use std::collections::BTreeMap;
+
 use muster_model::ClusterSpec;
 use muster_proto::admin::v1::{Cluster, Node};
 
@@ -42,6 +44,11 @@ impl Columns {
 /// Returns the cluster's spec, ignoring fields that this version of the CLI does not recognize.
 pub fn spec(cluster: &Cluster) -> ClusterSpec {
     cluster.spec.as_ref().map(|spec| spec.read()).unwrap_or_default()
+}
+
+/// Returns the cluster's labels.
+pub(crate) fn cluster_labels(cluster: &Cluster) -> BTreeMap<String, String> {
+    cluster.spec.iter().flat_map(|spec| spec.labels.clone()).collect()
 }
 
 /// Returns the node's resource name, `node/ID`.

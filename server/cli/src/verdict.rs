@@ -1,6 +1,7 @@
 //! Fetches the verdict on a fleet's health, which a server computes.
 
-pub use muster_health::{Outage, disconnected_reason};
+pub use muster_health::{Outage, cluster_summaries, disconnected_reason};
+use muster_model::maintenance::label_selector::LabelSelector;
 pub use muster_proto::MachineState;
 use muster_proto::admin::v1::{GetStatusRequest, Status};
 pub use muster_proto::admin::v1::{
@@ -12,13 +13,15 @@ use crate::client::Session;
 use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
-/// Fetches the fleet's status and its [`printable`] verdict.
+/// Fetches the fleet's status and its [`printable`] verdict. A `selector` limits the verdict to the
+/// clusters that it matches.
 ///
 /// # Errors
 /// Fails if no server responds, or the servers reject this user.
-pub(crate) async fn fetch(session: &Session) -> Result<(Status, Verdict), Failure> {
+pub(crate) async fn fetch(session: &Session, selector: Option<&LabelSelector>) -> Result<(Status, Verdict), Failure> {
     let get = async |confirmed| {
-        let request = GetStatusRequest { confirmed, verdict: true, ..GetStatusRequest::default() };
+        let cluster_selector = selector.map(|selector| selector.as_str().to_owned()).unwrap_or_default();
+        let request = GetStatusRequest { confirmed, verdict: true, cluster_selector, ..GetStatusRequest::default() };
         session.call(async |client| client.fleet().get_status(request.clone()).await).await
     };
     // Prefer a server with quorum, because a partitioned server does not represent the fleet.

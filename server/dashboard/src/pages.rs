@@ -23,6 +23,7 @@ mod problems;
 mod single_sign_on;
 mod tiles;
 mod time;
+mod versions;
 
 use std::convert::Infallible;
 use std::ops::Deref;

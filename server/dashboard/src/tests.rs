@@ -181,8 +181,8 @@ fn send_verdict(fleet_cache: &FleetCache) {
         let verdict = muster_health::evaluate(&muster_health::FleetView {
             nodes,
             clusters,
-            status: None,
             now: super::cache::now(),
+            ..Default::default()
         });
         records.update(Update::Put(String::new(), Box::new(Item::Verdict(verdict))));
     });

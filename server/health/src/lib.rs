@@ -21,6 +21,7 @@ mod disconnected;
 mod effects;
 mod end_of_life;
 mod findings;
+mod fleet;
 mod machines;
 mod maintenance;
 mod servers;
@@ -39,6 +40,7 @@ pub use disconnected::reason as disconnected_reason;
 pub use effects::with_own as with_effect;
 pub use end_of_life::warning as end_of_life_warning;
 pub use findings::of_plan as check_warnings;
+pub use fleet::summaries as cluster_summaries;
 pub use servers::{Outage, header as servers_header};
 
 /// Maximum number of names listed in one message.
@@ -52,6 +54,8 @@ pub struct FleetView<'a> {
     pub nodes: Vec<&'a Node>,
     /// The clusters. Their specs have only the name, the Kubernetes version and the endpoint.
     pub clusters: Vec<&'a Cluster>,
+    /// Whether a selector has chosen `clusters`, so that the fleet may have others.
+    pub is_selection: bool,
     /// The fleet's status. Without it, servers and backups are not evaluated.
     pub status: Option<&'a Status>,
     /// The current time according to the servers.
@@ -72,9 +76,11 @@ pub fn evaluate(known: &FleetView<'_>) -> Verdict {
             .flatten()
             .map(effects::with_own)
             .collect::<Vec<_>>();
+    fleet::name_clusters(known, &mut problems);
     problems.sort_by_key(|problem| (problem.severity, problem.kind));
     let sentence = problem_sentence(&problems).unwrap_or_else(|| healthy_sentence(known, &nodes_needing_attention));
-    Verdict { sentence, problems, nodes_needing_attention, end_of_life: end_of_life::of_fleet(known) }
+    let clusters = fleet::summaries(known.clusters.iter().copied());
+    Verdict { sentence, problems, nodes_needing_attention, end_of_life: end_of_life::of_fleet(known), clusters }
 }
 
 /// Completes the problems of a plan for `cluster`. Each gets its effect, and `severity`.
@@ -138,6 +144,11 @@ fn expiry(left_s: i64) -> String {
 }
 
 impl FleetView<'_> {
+    /// Checks whether a node's name alone may be ambiguous.
+    fn has_several_clusters(&self) -> bool {
+        self.is_selection || self.clusters.len() > 1
+    }
+
     /// Returns the seconds elapsed since `then`, or 0 if it is `None`.
     fn since(&self, then: Option<&muster_proto::Timestamp>) -> i64 {
         then.map_or(0, |then| self.now.as_second().saturating_sub(then.seconds))

@@ -211,7 +211,7 @@ pub(super) fn display_name(node: &Node) -> String {
 /// Returns the argument that identifies a machine in a command. With several clusters this is the
 /// ID, because node names can repeat.
 pub(super) fn argument<'a>(known: &FleetView<'_>, node: &'a Node) -> &'a str {
-    if node.name.is_empty() || known.clusters.len() > 1 { &node.id } else { &node.name }
+    if node.name.is_empty() || known.has_several_clusters() { &node.id } else { &node.name }
 }
 
 /// Returns the singular and plural phrases that describe a kind of problem.

@@ -8,6 +8,7 @@ pub(crate) mod verdict;
 use std::collections::BTreeMap;
 
 use muster_common::program;
+use muster_model::maintenance::label_selector::LabelSelector;
 use muster_proto::admin::v1::{
     BootFile, BootRelease, CertificateExpiry, GetStatusRequest, PhaseCount, Status as Overview,
 };
@@ -28,7 +29,7 @@ use crate::{
         status::read_status,
         wire::{count, time::timestamp},
     },
-    context::Server,
+    context::{OperationError, Server},
     releases::{Release, ReleaseFile},
     servers::wire::{self as wire, ServerSelection},
     store::Status as Group,
@@ -52,7 +53,10 @@ pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) ->
     let access = (role(server, request), &scope);
     let mut overview = render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, access);
     if request.get_ref().verdict {
-        let verdict = verdict::evaluate(server, &overview, access).await;
+        let text = Some(request.get_ref().cluster_selector.clone()).filter(|text| !text.is_empty());
+        let selector = text.map(LabelSelector::try_from).transpose();
+        let selector = selector.map_err(|problem| OperationError::invalid("cluster_selector", problem))?;
+        let verdict = verdict::evaluate(server, &overview, access, selector.as_ref()).await;
         overview.verdict = Some(verdict);
     }
     Ok(Response::new(overview))

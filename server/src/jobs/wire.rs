@@ -34,7 +34,9 @@ pub fn render(state: &State, job: &Job, now_ms: u64) -> Wire {
         JobState::Cancelled => WireState::Cancelled,
     };
     let lock = job.kind.lock().filter(|_| state.nodes.get(&job.node).is_some_and(Node::is_control_plane));
+    let cluster = state.nodes.get(&job.node).and_then(|node| state.clusters.get(&node.placement()?.cluster));
     Wire {
+        cluster: cluster.map(|cluster| cluster.spec.name.clone()).unwrap_or_default(),
         id: job.id.to_string(),
         node: job.node.to_string(),
         node_name: state.nodes.get(&job.node).map(Node::label).unwrap_or_default(),

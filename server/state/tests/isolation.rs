@@ -13,7 +13,7 @@ use muster_state::{
     facts::Facts,
     limits,
     power::record::{Bmc, SystemIdentity},
-    record::{CsrApproval, JobKind, UserScope},
+    record::{ClusterSpec, CsrApproval, JobKind, UserScope},
 };
 use proptest::{collection::vec, prelude::*};
 use serde_json::{Value, json};
@@ -160,6 +160,28 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         RestoreCluster { cluster: "c2".into(), machines: vec![machine], ..etcd_restore::restore(&[]) }.into(),
         world::create("c3").into(),
     ]
+}
+
+/// Returns the update that gives `c2` the label `env`, or no label.
+fn relabel(state: &State, env: Option<&str>) -> UpdateCluster {
+    let cluster = &state.clusters[&"c2".into()];
+    let labels = env.into_iter().map(|env| ("env".to_owned(), env.to_owned())).collect();
+    UpdateCluster::new(cluster.id.clone(), cluster.revision, ClusterSpec { labels, ..cluster.spec.clone() })
+}
+
+#[test]
+fn only_a_fleet_administrator_sets_changes_or_removes_the_labels_of_a_cluster() {
+    let mut world = mk_fleet();
+    for env in [Some("staging"), Some("prod"), None] {
+        let update = relabel(&world.state, env);
+        let refusal = as_team(&mut world, update.clone()).unwrap_err().to_string();
+        assert!(refusal.contains("only a fleet administrator can change"), "{refusal}");
+        submit(&mut world, UserScope::Fleet, update).unwrap();
+
+        let mut other = relabel(&world.state, env);
+        other.spec.pools[0].count += 1;
+        as_team(&mut world, other).unwrap();
+    }
 }
 
 fn is_outside_scope(reply: &Result<Reply, Refusal>) -> bool {
@@ -409,6 +431,7 @@ fn attack(world: &mut World, foreign: &[Command], [what, a, b, c]: [u8; 4]) {
                 [PowerAction::On, PowerAction::Off, PowerAction::Cycle, PowerAction::Fence, PowerAction::Provision];
             power(&name, *pick(&actions, a).unwrap()).into()
         }
+        (6, _) if c % 4 == 1 => relabel(state, [None, Some("staging"), Some("prod")][usize::from(b % 3)]).into(),
         (6, _) => pick(foreign, a).unwrap().clone(),
         _ => properties::command(state, what / 8 + 22, [a, b, c]),
     };
@@ -425,11 +448,14 @@ proptest! {
         add_d0(&mut world);
         move_d0(&mut world);
         world.done(world::hello(&id(MOVED), facts(MOVED)));
+        world.done(relabel(&world.state, Some("prod")));
+        let labels = world.state.clusters[&"c2".into()].spec.labels.clone();
         let (before, foreign) = (victim(&world.state), foreign_commands(&world));
         for action in actions {
             attack(&mut world, &foreign, action);
             prop_assert_eq!(&victim(&world.state), &before);
             prop_assert!(!sends_to_bmc(&world.state));
+            prop_assert!(world.state.clusters.get(&"c2".into()).is_none_or(|it| it.spec.labels == labels));
         }
         prop_assert!(!releases_foreign_secret(&world));
     }

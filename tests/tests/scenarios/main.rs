@@ -43,6 +43,7 @@ mod machine_lifecycle;
 mod maintenance;
 mod malicious_server;
 mod manual;
+mod many_clusters;
 mod membership;
 mod monitoring;
 mod operations;

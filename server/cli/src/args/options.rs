@@ -8,7 +8,7 @@ use clap::{ArgMatches, FromArgMatches as _, ValueEnum as _, error::ErrorKind, pa
 
 use super::{
     AuditCommand, BackupCommand, BundleCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, Format,
-    GetArgs, JobCommand, Kind, LockCommand, NodeCommand, OperationCommand, ServerCommand, SnapshotCommand,
+    GetArgs, JobCommand, Kind, LockCommand, NodeCommand, OperationCommand, Selection, ServerCommand, SnapshotCommand,
     StorageCommand, Subject, TokenCommand, UserCommand, definition,
 };
 use crate::power::args::{MachineCommand, PowerCommand};
@@ -184,7 +184,7 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         | Command::Job(JobCommand::List { .. })
         | Command::Operation(OperationCommand::List)
         | Command::Lock(LockCommand::List) => client(TABLE).cluster(true),
-        Command::Status | Command::Operation(_) => client(NAMED),
+        Command::Status(_) | Command::Apply(_) | Command::Operation(_) => client(NAMED),
         Command::Node(command) => for_node(command, chosen),
         Command::Lock(LockCommand::Release(_)) => client(NAMED).cluster(true),
         Command::Completion(_) | Command::Help(_) => accepts(LOCAL, TEXT),
@@ -197,6 +197,10 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
     let named = |name: &str, formats| accepts(CLIENT, formats).cluster(cluster_option_agrees(Some(name), chosen));
     let optional =
         |name: &Option<String>| accepts(CLIENT, NAMED).cluster(cluster_option_agrees(name.as_deref(), chosen));
+    let selected = |clusters: &Selection, formats| {
+        let agrees = clusters.selector.is_none() && cluster_option_agrees(clusters.name.as_deref(), chosen);
+        accepts(CLIENT, formats).cluster(agrees)
+    };
     match command {
         ClusterCommand::Import(args) if args.kubeadm.is_some() => {
             accepts(LOCAL, &[Format::Yaml]).ignoring(&["pod_subnet", "service_subnet", "dns_domain", "csr_approval"])
@@ -210,21 +214,21 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         }
         ClusterCommand::Credentials(args) => named(&args.name, NAMED),
         ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
-        ClusterCommand::List => accepts(CLIENT, TABLE),
+        ClusterCommand::List { .. } => accepts(CLIENT, TABLE),
         ClusterCommand::Describe { name } | ClusterCommand::AcceptData { name, .. } => named(name, NAMED),
-        ClusterCommand::Renew { name, .. } | ClusterCommand::Pause { name } | ClusterCommand::Resume { name } => {
-            optional(name)
-        }
-        ClusterCommand::Upgrade(args) => optional(&args.name),
+        ClusterCommand::Renew { name, .. } => optional(name),
+        ClusterCommand::Pause(args) | ClusterCommand::Resume(args) => selected(&args.clusters, NAMED),
+        ClusterCommand::Upgrade(args) => selected(&args.change.clusters, NAMED),
+        ClusterCommand::Patch(args) => selected(&args.nodes.change.clusters, NAMED),
+        ClusterCommand::Reboot(args) => selected(&args.change.clusters, NAMED),
         ClusterCommand::RotateCa(args) => optional(&args.name),
         ClusterCommand::Restore(args) => named(&args.name, NAMED),
         ClusterCommand::Delete(args) => named(&args.name, NAMED),
-        ClusterCommand::Snapshot(
-            SnapshotCommand::Take { name, .. }
-            | SnapshotCommand::List { name }
-            | SnapshotCommand::Pin { name, .. }
-            | SnapshotCommand::Unpin { name, .. },
-        ) => named(name, TABLE),
+        ClusterCommand::Snapshot(SnapshotCommand::Take { change, .. }) => selected(&change.clusters, TABLE),
+        ClusterCommand::Snapshot(SnapshotCommand::List(clusters)) => selected(clusters, TABLE),
+        ClusterCommand::Snapshot(SnapshotCommand::Pin { name, .. } | SnapshotCommand::Unpin { name, .. }) => {
+            named(name, TABLE)
+        }
         ClusterCommand::Snapshot(SnapshotCommand::Export { name, .. }) => named(name, NAMED),
     }
 }
@@ -287,7 +291,7 @@ fn for_get(args: &GetArgs, chosen: Option<&str>) -> AcceptedOptions {
         Kind::Nodes if args.id.is_some() => list.cluster(true).ignoring(&["pool", "role", "phase"]),
         Kind::Events if args.id.is_some() => list.cluster(true).ignoring(&["watch"]),
         Kind::Nodes | Kind::Pools | Kind::Locks | Kind::Events => list.cluster(true),
-        Kind::Clusters => list.cluster(cluster_option_agrees(args.id.as_deref(), chosen)),
+        Kind::Clusters => list.cluster(args.selector.is_none() && cluster_option_agrees(args.id.as_deref(), chosen)),
         Kind::Tokens => list.cluster(args.id.is_none()),
         Kind::Servers => list,
     }

@@ -1,10 +1,19 @@
-//! Arguments of the read-only commands: get, describe, wait, events and logs.
+//! Arguments of the read-only commands: status, describe, wait, events and logs.
 
 use clap::{Args, builder::PossibleValuesParser};
-use muster_model::unit_log::Unit;
+use muster_model::{maintenance::label_selector::LabelSelector, unit_log::Unit};
 use strum::VariantArray as _;
 
 use crate::common_args::values::{self, Condition, Subject};
+use crate::selection::parse_selector;
+
+/// Arguments of `muster status`.
+#[derive(Debug, Args)]
+pub struct StatusArgs {
+    /// Report only the servers, and the clusters with these labels, e.g. env=prod
+    #[arg(short = 'l', long, value_name = "LABELS", value_parser = parse_selector)]
+    pub selector: Option<LabelSelector>,
+}
 
 /// Arguments of `muster describe`.
 #[derive(Debug, Args)]

@@ -76,12 +76,15 @@ fn cluster_subcommands_parse() {
     check_refused("cluster credentials old", "--kubeconfig");
 
     let Command::Cluster(ClusterCommand::Apply(args)) = command("cluster apply -f c.yaml --dry-run") else { panic!() };
-    assert_eq!((args.file.to_str(), args.dry_run, args.new_tokens), (Some("c.yaml"), true, false));
+    assert_eq!((args.file[0].to_str(), args.dry_run, args.new_tokens), (Some("c.yaml"), true, false));
     assert_eq!(args.ttl, Duration::from_secs(24 * 3600));
     check_refused("cluster apply", "--file");
     check_refused("cluster apply -f a --dry-run --new-tokens", "cannot be used with");
 
-    assert!(matches!(command("cluster list"), Command::Cluster(ClusterCommand::List)));
+    assert!(matches!(command("cluster list"), Command::Cluster(ClusterCommand::List { selector: None })));
+    check_refused("cluster pause prod -l env=prod", "cannot be used with");
+    check_refused("cluster upgrade -l env=prod prod --to v1.36.3", "cannot be used with");
+    check_refused("cluster reboot -l =prod", "must be a label selector");
     assert!(
         matches!(command("cluster describe prod"), Command::Cluster(ClusterCommand::Describe { name }) if name == "prod")
     );
@@ -279,7 +282,7 @@ fn server_subcommands_parse_and_do_not_conflict_with_the_global_server_option() 
 #[test]
 fn arguments_of_the_informational_commands_are_parsed() {
     assert!(matches!(command("pin ca.crt"), Command::Pin(args) if args.file.to_str() == Some("ca.crt")));
-    assert!(matches!(command("status"), Command::Status));
+    assert!(matches!(command("status"), Command::Status(_)));
     assert!(matches!(command("describe node 7f"), Command::Describe(args) if args.id.as_deref() == Some("7f")));
     assert!(matches!(command("version --client"), Command::Version(args) if args.client));
     assert!(matches!(command("help exit-codes"), Command::Help(args) if args.topic == ["exit-codes"]));

@@ -1,5 +1,7 @@
 //! Resolves a user-supplied name or unique ID prefix to a single resource.
 
+use std::collections::BTreeSet;
+
 use muster_proto::admin::v1::{
     Cluster, Event, GetStatusRequest, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListServersRequest,
     ListTokensRequest, Node, Server, Status, Token,
@@ -34,10 +36,20 @@ impl Session {
         self.nodes(&ListNodesRequest { phase: Phase::PendingApproval.into(), ..Default::default() }).await
     }
 
-    /// Lists the clusters that match a name or ID prefix, or all clusters if `text` is empty.
+    /// Lists the clusters that match a name or ID prefix, or all clusters if `text` is empty. They
+    /// are sorted by name.
     pub(crate) async fn clusters(&self, text: &str) -> Result<Vec<Cluster>, Failure> {
         let request = ListClustersRequest { cluster: text.to_owned(), ..Default::default() };
-        self.list(&request).await
+        let mut clusters = self.list(&request).await?;
+        clusters.sort_by_cached_key(muster_health::show::cluster_name);
+        Ok(clusters)
+    }
+
+    /// Checks whether the user may see more than one cluster.
+    pub(crate) async fn has_several_clusters(&self) -> Result<bool, Failure> {
+        let request = ListClustersRequest { page_size: 2, ..Default::default() };
+        let page = self.call(async |client| client.clusters().list_clusters(request.clone()).await).await?;
+        Ok(page.items.len() > 1 || !page.next_page_token.is_empty())
     }
 
     /// Lists the tokens of `cluster`, or all tokens if it is empty.
@@ -171,7 +183,16 @@ pub(crate) fn clear_unknown_reason(event: Event) -> Event {
 
 /// Selects the node that `text` refers to from the candidates that the server returned.
 pub(crate) fn one_node(text: &str, found: Vec<Node>) -> Result<Node, Failure> {
-    select_unique("node", text, found, |node| (&node.id, node.name.clone()))
+    let named = found.iter().filter(|node| node.name == text && !node.cluster.is_empty());
+    let clusters: BTreeSet<String> = named.map(|node| plain(&node.cluster)).collect();
+    select_unique("node", text, found, |node| (&node.id, node.name.clone())).map_err(|failure| {
+        if clusters.len() < 2 {
+            return failure;
+        }
+        let message =
+            format!("node {text:?} is ambiguous: it exists in the clusters {}", Vec::from_iter(clusters).join(", "));
+        Failure::new(Exit::Conflict, message).with_next("select one with --cluster")
+    })
 }
 
 fn name_of(cluster: &Cluster) -> String {

@@ -560,7 +560,7 @@ muster_proto::impl_service!(
         async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Status> {
             let world = self.begin_call()?;
             let (nodes, clusters) = (world.nodes.iter().collect(), world.clusters.iter().collect());
-            let known = FleetView { nodes, clusters, status: Some(&world.status), now: noon() };
+            let known = FleetView { nodes, clusters, status: Some(&world.status), now: noon(), ..FleetView::default() };
             let verdict = request.get_ref().verdict.then(|| muster_health::evaluate(&known));
             let status = Status { verdict, ..world.status.clone() };
             if request.get_ref().confirmed && status.stale {

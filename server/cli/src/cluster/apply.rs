@@ -1,5 +1,7 @@
 //! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
+mod several;
+
 use muster_model::{
     ClusterSpec, condition::ClusterCondition, configuration::files::STORED_SOURCE, release::VersionNumbers,
 };
@@ -7,6 +9,7 @@ use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse, Cluster
 use serde::Serialize;
 
 use super::gitops::Input;
+use super::inputs::{self, Inputs};
 use super::node_tokens::{Enrolment, NodeTokens};
 use super::{add_machines_hint, addons::Addons, print_new_cluster};
 use crate::client::{Session, request_id};
@@ -37,14 +40,18 @@ struct Printed {
 }
 
 pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let (spec, addons, mut request) = read_request(args, console)?;
-    let running = find_cluster(&spec.name, session).await?.filter(|cluster| cluster.initialised);
-    let to = &spec.kubernetes.version;
-    if let Some(from) = running.as_ref().and_then(|cluster| version_before(cluster, to)) {
-        request.releases = rollout::read_releases(&args.rollout, &from, to, console)?;
+    match inputs::read(&args.file, &args.dirs, false, console)? {
+        Inputs::One(input) => Box::pin(apply_one(*input, args, session, console)).await,
+        Inputs::Several(inputs) => Box::pin(several::run(inputs, args, session, console)).await,
     }
+}
+
+async fn apply_one(input: Input, args: &ApplyArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let release_files = rollout::read_files_option(&args.rollout, console)?;
+    let Prepared { spec, addons, mut request, is_running } =
+        Box::pin(prepare(input, args, release_files.as_ref(), session)).await?;
     let mut printed = Printed::default();
-    let has_rollout = running.is_some() && !args.dry_run;
+    let has_rollout = is_running && !args.dry_run;
     // The server plans the rollout again when it applies the file, and each plan checks all machines.
     if has_rollout && !args.yes {
         let is_confirmed = Box::pin(review_plan(&request, &mut printed, session, console)).await?;
@@ -129,13 +136,29 @@ pub(crate) async fn diff(args: &DiffArgs, session: &Session, console: &mut Conso
     Ok(if differs { Exit::Failed } else { Exit::Done })
 }
 
-/// Reads the cluster file and the files that it refers to. Returns the spec, the add-ons and the apply
-/// request. The caller still has to add enrolment tokens and Kubernetes releases to the request.
-fn read_request(
+/// A cluster file and its request, which has no enrolment tokens yet.
+struct Prepared {
+    spec: ClusterSpec,
+    addons: Option<Addons>,
+    request: ApplyClusterRequest,
+    /// Whether the cluster exists and has a control plane.
+    is_running: bool,
+}
+
+/// Builds the request for `input`. `release_files` is the content of `--files`.
+async fn prepare(
+    input: Input,
     args: &ApplyArgs,
-    console: &mut Console,
-) -> Result<(ClusterSpec, Option<Addons>, ApplyClusterRequest), Failure> {
-    let Input { spec, addons, files, .. } = Input::read(&args.file, &args.dirs, false, console)?;
+    release_files: Option<&rollout::Files>,
+    session: &Session,
+) -> Result<Prepared, Failure> {
+    let Input { spec, addons, files, .. } = input;
+    let running = find_cluster(&spec.name, session).await?.filter(|cluster| cluster.initialised);
+    let to = &spec.kubernetes.version;
+    let releases = match running.as_ref().and_then(|cluster| version_before(cluster, to)) {
+        Some(from) => rollout::releases(&from, &args.rollout.via, to, release_files)?,
+        None => Vec::new(),
+    };
     let request = ApplyClusterRequest {
         request_id: request_id(),
         spec: Some((&spec).into()),
@@ -146,11 +169,12 @@ fn read_request(
         already_applied: args.already_applied,
         addons: addons.as_ref().map(|addons| addons.sources.clone()),
         files,
+        releases,
         options: Some(args.rollout.options()),
         resource_version: args.resource_version.clone().unwrap_or_default(),
         ..ApplyClusterRequest::default()
     };
-    Ok((spec, addons, request))
+    Ok(Prepared { spec, addons, request, is_running: running.is_some() })
 }
 
 async fn find_cluster(name: &str, session: &Session) -> Result<Option<Cluster>, Failure> {
@@ -270,7 +294,7 @@ async fn next(
     let plan = response.plan.as_ref().filter(|plan| !plan.unchanged);
     match response.outcome.as_str() {
         "unchanged" if args.dry_run && plan.is_none() => String::new(),
-        _ if args.dry_run => format!("muster cluster apply -f {}", args.file.display()),
+        _ if args.dry_run => format!("muster cluster apply -f {}", args.file[0].display()),
         _ if !enrolments.is_empty() => "run each command as root on its machine, then: muster get nodes -w".to_owned(),
         "created" => add_machines_hint(&response.cluster.clone().unwrap_or_default(), session).await,
         _ => match response.operations.first().filter(|_| !args.wait) {

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use muster_kubeadm::controller_rbac::Subject;
-use muster_model::{Admission, CsrApproval};
+use muster_model::{Admission, CsrApproval, maintenance::label_selector::LabelSelector};
 
 use crate::common_args::values;
 use crate::etcd_backup::args::SnapshotCommand;
+use crate::selection::{ChangeArgs, parse_selector};
 
 /// Subcommands of `muster cluster`.
 #[derive(Debug, Subcommand)]
@@ -20,19 +21,22 @@ pub enum ClusterCommand {
     /// A kubeconfig is enough to adopt the existing nodes and to add workers. Adding control-plane
     /// nodes also requires the cluster's PKI.
     Import(ImportArgs),
-    /// Create or update a cluster from a file
+    /// Create or update clusters from files
     ///
     /// Changes to a running cluster are rolled out to its nodes. The command prints the plan, and
     /// prompts before a change that restarts components or evicts Pods. For pools with `bound`
     /// admission (one single-use token per node), it prints an enrolment command for each node that
     /// the file lists.
+    ///
+    /// With several clusters, it prints one plan, prompts once, and reports each cluster's outcome. It
+    /// changes nothing if a file is invalid or a plan fails.
     Apply(ApplyArgs),
-    /// Check a cluster file and the files that it names, without a server
+    /// Check cluster files and the files that they name, without a server
     Validate {
-        /// Cluster file; - for standard input
-        #[arg(short, long, value_name = "FILE")]
-        file: PathBuf,
-        /// The directories with the files that it names.
+        /// Files with one or more clusters, or directories of them; - for standard input
+        #[arg(short, long, value_name = "FILE", required = true, num_args = 1..)]
+        file: Vec<PathBuf>,
+        /// The directories with the files that they name.
         #[command(flatten)]
         dirs: super::sources::SourceDirs,
     },
@@ -66,7 +70,11 @@ pub enum ClusterCommand {
         link: Option<Subject>,
     },
     /// List clusters
-    List,
+    List {
+        /// Select clusters by their labels, e.g. env=staging
+        #[arg(short = 'l', long, value_name = "LABELS", value_parser = parse_selector)]
+        selector: Option<LabelSelector>,
+    },
     /// Show details of a cluster
     Describe {
         /// Cluster name or ID
@@ -92,19 +100,21 @@ pub enum ClusterCommand {
     RotateCa(crate::ca_rotation::RotateCaArgs),
     /// Upgrade Kubernetes on all nodes, after confirming the plan, and wait
     Upgrade(crate::maintenance::args::UpgradeArgs),
+    /// Install OS updates on all nodes of clusters, after confirming the plan, and wait
+    ///
+    /// To patch only some nodes of one cluster, use `muster node patch`.
+    Patch(crate::maintenance::args::PatchClustersArgs),
+    /// Drain, reboot and uncordon all nodes of clusters, after confirming the plan, and wait
+    ///
+    /// To reboot only some nodes of one cluster, use `muster node reboot`.
+    Reboot(crate::maintenance::args::ClusterNodesArgs),
     /// Pause rollouts, reboots and drains; those in progress run to completion
-    Pause {
-        /// Cluster name or ID; optional if there is only one cluster
-        name: Option<String>,
-    },
+    Pause(ChangeArgs),
     /// Resume rollouts, reboots and drains
     ///
     /// Muster pauses these automatically if its own data is restored or rolled back, or if the
     /// clock jumps. This command also ends such a pause.
-    Resume {
-        /// Cluster name or ID; optional if there is only one cluster
-        name: Option<String>,
-    },
+    Resume(ChangeArgs),
     /// Delete a cluster's node records, tokens, CA keys and etcd snapshots; its machines are unchanged
     Delete(DeleteClusterArgs),
     /// Take, list, pin and export etcd snapshots; Muster takes one every hour
@@ -242,9 +252,9 @@ pub struct CredentialsArgs {
 /// Arguments of `muster cluster apply`.
 #[derive(Debug, Args)]
 pub struct ApplyArgs {
-    /// Cluster file; - for standard input
-    #[arg(short = 'f', long = "file", value_name = "FILE")]
-    pub file: PathBuf,
+    /// Files with one or more clusters, or directories of them; - for standard input
+    #[arg(short = 'f', long = "file", value_name = "FILE", required = true, num_args = 1..)]
+    pub file: Vec<PathBuf>,
     /// The directories with the files that the cluster file names.
     #[command(flatten)]
     pub dirs: super::sources::SourceDirs,
@@ -271,6 +281,8 @@ pub struct ApplyArgs {
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
     /// Write each node's enrolment token to DIR/NODE (mode 0600) instead of printing it
+    ///
+    /// With several clusters, or a directory of them, the path is DIR/CLUSTER/NODE.
     #[arg(long, value_name = "DIR", conflicts_with = "dry_run")]
     pub tokens_to: Option<PathBuf>,
     /// Fail if the cluster has changed since it had this resourceVersion

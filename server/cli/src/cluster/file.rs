@@ -33,6 +33,8 @@ struct ClusterFile {
 #[serde(deny_unknown_fields)]
 struct Metadata {
     name: String,
+    #[serde(default)]
+    labels: BTreeMap<String, String>,
 }
 
 /// Parses and validates a cluster file. `file` is the name used in error messages.
@@ -58,7 +60,10 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     if !spec.name.is_empty() {
         faults.add("spec.name", "the cluster name belongs in metadata.name");
     }
-    spec.name = metadata.name;
+    if !spec.labels.is_empty() {
+        faults.add("spec.labels", "the cluster's labels belong in metadata.labels");
+    }
+    (spec.name, spec.labels) = (metadata.name, metadata.labels);
     faults.0.extend(cluster_spec::faults(&spec));
     reject(&faults.0, text, file).map(|()| spec)
 }
@@ -95,7 +100,10 @@ fn kubernetes_manifest_error(text: &str, file: &str) -> Option<Failure> {
 /// Fails if a value cannot be represented in YAML.
 pub fn write(spec: &ClusterSpec) -> Result<String, Failure> {
     let mut of_spec = spec.clone();
-    let metadata = json!({ "name": std::mem::take(&mut of_spec.name) });
+    let mut metadata = json!({ "name": std::mem::take(&mut of_spec.name) });
+    if !of_spec.labels.is_empty() {
+        metadata["labels"] = json!(std::mem::take(&mut of_spec.labels));
+    }
     let file = [
         ("apiVersion", "muster/v1".into()),
         ("kind", "Cluster".into()),

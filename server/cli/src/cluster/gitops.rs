@@ -1,26 +1,25 @@
 //! `muster cluster validate`, `export` and `schema`, and the reading of a cluster file with the files
 //! that it names.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use muster_common::files::parent_dir;
 use muster_kubeadm::{cross_field_validation, subnets, version::KubernetesVersion};
 use muster_model::{ClusterSpec, Pool, configuration::files::STORED_SOURCE};
 use muster_proto::admin::v1::FileContent;
+use serde::Serialize;
 
 use super::addons::Addons;
+use super::inputs::{self, ClusterDocument, Inputs};
 use super::sources::{SourceDirs, Sources};
 use super::{file, managed_files};
 use crate::client::Session;
-use crate::console::{Console, json_pretty, plain, read_file};
+use crate::console::{Console, Items, json_pretty, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
 /// A cluster file, and the content of the files that it names.
 pub(crate) struct Input {
-    text: String,
-    /// The file's name in messages.
-    name: String,
+    pub(super) document: ClusterDocument,
     pub(crate) spec: ClusterSpec,
     pub(crate) addons: Option<Addons>,
     pub(super) files: Vec<FileContent>,
@@ -35,10 +34,20 @@ impl Input {
         skips_missing: bool,
         console: &mut Console,
     ) -> Result<Self, Failure> {
-        let text = muster_common::text::read(&read_file(path, file::BYTES_MAX, console)?).to_string();
-        let name = if path.as_os_str() == "-" { "standard input".to_owned() } else { path.display().to_string() };
-        let spec = file::read(&text, &name)?;
-        let sources = Sources::open(parent_dir(path), dirs)?;
+        let document = ClusterDocument::read(path, console)?;
+        let spec = file::read(&document.text, &document.file)?;
+        Self::load(document, spec, dirs, skips_missing, console)
+    }
+
+    /// Reads the files that `spec` names. `document` is its source.
+    pub(super) fn load(
+        document: ClusterDocument,
+        spec: ClusterSpec,
+        dirs: &SourceDirs,
+        skips_missing: bool,
+        console: &mut Console,
+    ) -> Result<Self, Failure> {
+        let sources = Sources::open(&document.directory, dirs)?;
         let addons =
             spec.addons.as_ref().map(|all| Addons::read(&sources, all, &spec.kubernetes.version)).transpose()?;
         for (one, other) in spec.duplicate_entries() {
@@ -46,29 +55,56 @@ impl Input {
             console.warn(&format!("warning: the `match` selectors of {one} and {other} select the same machine"));
         }
         let files = managed_files::read(&sources, &spec, skips_missing, console)?;
-        Ok(Self { text, name, spec, addons, files })
+        Ok(Self { document, spec, addons, files })
     }
 }
 
-/// Runs the checks of a new cluster that need no server.
-pub(crate) fn validate(path: &Path, dirs: &SourceDirs, console: &mut Console) -> Result<Exit, Failure> {
-    let Input { text, name, mut spec, addons, .. } = Input::read(path, dirs, true, console)?;
-    if spec.pools.is_empty() {
-        spec.pools = Pool::one_per_role();
+/// The JSON and YAML output for a valid cluster file.
+#[derive(Serialize)]
+struct Validation {
+    name: String,
+    warnings: Vec<String>,
+}
+
+impl Validation {
+    /// Runs the checks of a new cluster that need no server, and prints their warnings.
+    fn of(input: Input, console: &mut Console) -> Result<Self, Failure> {
+        let Input { document, mut spec, addons, .. } = input;
+        if spec.pools.is_empty() {
+            spec.pools = Pool::one_per_role();
+        }
+        spec.complete();
+        subnets::apply_default_pod_subnet(&mut spec);
+        file::reject(&cross_field_validation::refusals(&spec, None), &document.text, &document.file)?;
+        let mut warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(&spec));
+        warnings.extend(addons.unwrap_or_default().warnings(&spec)?);
+        warnings.extend(KubernetesVersion::support_warning(&spec.kubernetes.version));
+        warnings.extend(muster_health::end_of_life_warning(&spec.kubernetes.version, console.now()));
+        if console.is_human_readable() {
+            warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
+        }
+        Ok(Self { name: spec.name, warnings })
     }
-    spec.complete();
-    subnets::apply_default_pod_subnet(&mut spec);
-    file::reject(&cross_field_validation::refusals(&spec, None), &text, &name)?;
-    let mut warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(&spec));
-    warnings.extend(addons.unwrap_or_default().warnings(&spec)?);
-    warnings.extend(KubernetesVersion::support_warning(&spec.kubernetes.version));
-    warnings.extend(muster_health::end_of_life_warning(&spec.kubernetes.version, console.now()));
-    if console.is_human_readable() {
-        warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
-    }
-    let (result, cluster) =
-        (serde_json::json!({ "name": spec.name, "warnings": warnings }), format!("cluster/{}", spec.name));
-    console.print_result("Validation", &result, &cluster, &format!("{cluster} is valid"))?;
+}
+
+/// Runs `muster cluster validate`.
+pub(crate) fn validate(paths: &[PathBuf], dirs: &SourceDirs, console: &mut Console) -> Result<Exit, Failure> {
+    let all = match inputs::read(paths, dirs, true, console)? {
+        Inputs::Several(all) => all,
+        Inputs::One(input) => {
+            let valid = Validation::of(*input, console)?;
+            let cluster = format!("cluster/{}", valid.name);
+            console.print_result("Validation", &valid, &cluster, &format!("{cluster} is valid"))?;
+            return Ok(Exit::Done);
+        }
+    };
+    let items = inputs::all_or_failures(all.into_iter().map(|input| {
+        let name = input.spec.name.clone();
+        Validation::of(input, &mut console.with_prefix(&name)).map_err(|failure| inputs::in_cluster(&name, failure))
+    }))?;
+    let lines =
+        |suffix: &str| items.iter().map(|it| format!("cluster/{}{suffix}", it.name)).collect::<Vec<_>>().join("\n");
+    console.print_result("ValidationList", &Items { items: &items }, &lines(""), &lines(" is valid"))?;
     Ok(Exit::Done)
 }
 

@@ -2,7 +2,7 @@
 
 pub(crate) mod pool;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use muster_model::ClusterSpec;
@@ -15,11 +15,11 @@ use crate::etcd_backup::output::snapshot_summary;
 use crate::exit::Failure;
 use crate::show::condition::{self, health};
 use crate::show::listing::Item;
-use crate::show::{Columns, Fields, cluster_name, endpoint, render_description, spec};
+use crate::show::{Columns, Fields, cluster_labels, cluster_name, endpoint, render_description, spec};
 use crate::{certificate_renewal, maintenance};
 
 const COLUMNS: Columns =
-    Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN", narrow: 7 };
+    Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN LABELS", narrow: 7 };
 
 /// Returns the Kubernetes version that the cluster runs, or `-` if that is unknown.
 pub(crate) fn running_version(cluster: &Cluster) -> &str {
@@ -71,10 +71,16 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
             cluster.origin.clone(),
             cluster.revision.to_string(),
             cluster.ca_pins.join(","),
+            labels(cluster),
         ];
         table.row(COLUMNS.cut(wide, cells));
     }
     table
+}
+
+/// Formats the cluster's labels as `env=prod,site=ams`.
+pub fn labels(cluster: &Cluster) -> String {
+    cluster_labels(cluster).iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",")
 }
 
 /// Formats the numbers of ready and desired nodes as `2/3`, or as `2` if no desired count is set.
@@ -140,6 +146,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
     fields
         .add("Name", spec.name.clone())
         .add("Id", cluster.id.clone())
+        .add("Labels", labels(cluster))
         .add("Origin", cluster.origin.clone())
         .add("Credentials", credentials(cluster))
         .add("CSR approval", word(spec.kubernetes.csr_approval))
@@ -210,6 +217,10 @@ impl Item for Cluster {
 
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
         cluster_table(items, wide, now)
+    }
+
+    fn labels(&self) -> BTreeMap<String, String> {
+        cluster_labels(self)
     }
 }
 

@@ -33,7 +33,7 @@ pub(crate) async fn run(
         return Ok(Exit::Done);
     }
     match subject(args)? {
-        Subject::Fleet => return super::status::run(session, console).await,
+        Subject::Fleet => return super::status::run(None, session, console).await,
         Subject::Node(id) => {
             let node = session.node(&id, cluster).await?;
             describe_node(&node, session, console).await?;
@@ -69,8 +69,10 @@ async fn describe_any(
 }
 
 fn ambiguous_name_error(text: &str, clusters: &[Cluster], nodes: &[Node]) -> Failure {
+    let spans_clusters = nodes.windows(2).any(|pair| pair[0].cluster != pair[1].cluster);
     let of_node = |node: &Node| match node.name.as_str() {
         "" => format!("node/{}", node.id),
+        name if spans_clusters => format!("node/{} ({name} in cluster {})", node.id, node.cluster),
         name => format!("node/{} ({name})", node.id),
     };
     let all = clusters.iter().map(|cluster| format!("cluster/{}", show::cluster_name(cluster)));

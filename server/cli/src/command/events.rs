@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, ops::ControlFlow};
 
-use muster_proto::admin::v1::{ListEventsRequest, LogLine, ReadUnitLogRequest};
+use muster_proto::admin::v1::{Event, ListEventsRequest, LogLine, ReadUnitLogRequest};
 
 use crate::args::{EventsArgs, LogsArgs};
 use crate::client::{Session, clear_unknown_reason};
@@ -10,7 +10,7 @@ use crate::common_args::Format;
 use crate::console::{Console, Document, format_timestamp, json_line, plain, yaml};
 use crate::exit::{Exit, Failure};
 use crate::node::logs::open_log;
-use crate::show::listing::{self, WatchPrinter};
+use crate::show::listing::{self, ClusterColumn, WatchPrinter};
 
 pub(crate) async fn run(
     args: &EventsArgs,
@@ -32,7 +32,9 @@ pub(crate) async fn run(
     if args.watch {
         return watch(request, session, console).await;
     }
-    listing::show(&session.events(&request).await?, false, console)?;
+    let events = session.events(&request).await?;
+    let column = ClusterColumn::of::<Event>(session, cluster, console.format).await?;
+    listing::show_with(&events, false, column, console)?;
     Ok(Exit::Done)
 }
 
@@ -43,7 +45,8 @@ pub(crate) async fn watch(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let last = Cell::new(request.after);
-    let mut feed = WatchPrinter::default();
+    let chosen = Some(request.cluster.as_str()).filter(|cluster| !cluster.is_empty());
+    let mut feed = WatchPrinter::new(ClusterColumn::of::<Event>(session, chosen, console.format).await?);
     let open = async || {
         let request = ListEventsRequest { after: last.get(), ..request.clone() };
         session.call(async |client| client.fleet().watch_events(request.clone()).await).await

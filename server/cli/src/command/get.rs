@@ -9,12 +9,12 @@ use crate::args::ListServersArgs;
 use crate::client::{RetryPolicy, Session, Update, Watch, retry_until_reachable};
 use crate::cluster::add_machines_hint;
 use crate::cluster::output::pool::PoolItem;
-use crate::common_args::{GetArgs, Kind};
+use crate::common_args::{GetArgs, Kind, values::LabelQuery};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::server;
 use crate::show::label;
-use crate::show::listing::{self, WatchPrinter, show};
+use crate::show::listing::{self, ClusterColumn, WatchPrinter, show_with};
+use crate::{selection, server};
 
 pub(crate) async fn run(
     args: &GetArgs,
@@ -22,16 +22,16 @@ pub(crate) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    if args.selector.is_some() && matches!(args.kind, Kind::Clusters | Kind::Locks | Kind::Servers | Kind::Events) {
-        return Err(Failure::new(
-            Exit::Usage,
-            "clusters, locks, servers and events have no labels, so -l cannot be used",
-        ));
+    if args.selector.is_some() && matches!(args.kind, Kind::Locks | Kind::Servers | Kind::Events) {
+        return Err(Failure::new(Exit::Usage, "locks, servers and events have no labels, so -l cannot be used"));
     }
     let of_nodes = [&args.pool, &args.role, &args.phase].iter().any(|filter| filter.is_some());
     if of_nodes && args.kind != Kind::Nodes {
         return Err(Failure::new(Exit::Usage, "--pool, --role and --phase apply only to nodes"));
     }
+    let of_clusters = args.selector.as_ref().filter(|_| args.kind == Kind::Clusters);
+    let of_clusters =
+        of_clusters.map(LabelQuery::selector).transpose().map_err(|why| Failure::new(Exit::Usage, why))?;
     let in_cluster = || cluster.unwrap_or_default().to_owned();
     let of_events = || ListEventsRequest { cluster: in_cluster(), ..ListEventsRequest::default() };
     let query = (args, session, cluster);
@@ -49,7 +49,13 @@ pub(crate) async fn run(
             list(query, console, fetch).await?;
         }
         (Kind::Clusters, Some(id)) => list(query, console, async || Ok(vec![session.cluster(id).await?])).await?,
-        (Kind::Clusters, None) => list(query, console, async || session.clusters(&in_cluster()).await).await?,
+        (Kind::Clusters, None) => {
+            let fetch = async || match &of_clusters {
+                Some(selector) => selection::matching(selector, session).await,
+                None => session.clusters(&in_cluster()).await,
+            };
+            list(query, console, fetch).await?;
+        }
         (Kind::Pools, id) => {
             let fetch = async || Ok(PoolItem::of_clusters(&session.clusters(&in_cluster()).await?));
             list(query, console, async || filter_by_id(fetch().await?, id, "pool", |item, id| item.pool().name == id))
@@ -81,7 +87,7 @@ type ListQuery<'a> = (&'a GetArgs, &'a Session, Option<&'a str>);
 
 /// Prints the resources that `fetch` returns and, with `--watch`, their subsequent changes.
 async fn list<T: listing::Item>(
-    query @ (args, ..): ListQuery<'_>,
+    query @ (args, session, cluster): ListQuery<'_>,
     console: &mut Console,
     fetch: impl AsyncFn() -> Result<Vec<T>, Failure>,
 ) -> Result<(), Failure> {
@@ -91,10 +97,10 @@ async fn list<T: listing::Item>(
     }
     let mut items = fetch().await?;
     items.retain(|item| has_labels(args, item));
-    show(&items, args.id.is_some(), console)?;
+    let column = ClusterColumn::of::<T>(session, cluster, console.format).await?;
+    show_with(&items, args.id.is_some(), column, console)?;
     let is_all = [&args.pool, &args.role, &args.phase].iter().all(|it| it.is_none()) && args.selector.is_none();
     if items.is_empty() && is_all && args.kind == Kind::Nodes && console.is_human_readable() {
-        let (_, session, cluster) = query;
         let all = session.clusters(cluster.unwrap_or_default()).await?;
         console.next(&match all.first() {
             Some(first) => add_machines_hint(first, session).await,
@@ -105,7 +111,10 @@ async fn list<T: listing::Item>(
 }
 
 fn has_labels(args: &GetArgs, item: &impl listing::Item) -> bool {
-    args.selector.as_ref().is_none_or(|query| query.matches(&item.labels()))
+    args.selector.as_ref().is_none_or(|query| match args.kind {
+        Kind::Clusters => query.selector().is_ok_and(|selector| selector.matches(&item.labels())),
+        _ => query.matches(&item.labels()),
+    })
 }
 
 /// Prints all resources of a kind, or only those in `names`, then reports each change and removal.
@@ -117,11 +126,12 @@ async fn watch<T: listing::Item>(
     let node = names.iter().flatten().find_map(|name| name.strip_prefix("node/")).unwrap_or_default().to_owned();
     let nodes = ListNodesRequest { node, ..list_nodes_request(args, cluster)? };
     let request = WatchRequest { cluster: nodes.cluster.clone(), nodes: Some(nodes), ..WatchRequest::default() };
-    let (mut watch, mut feed, mut changed) = (Watch::new(&[T::WATCHED], request), WatchPrinter::default(), Vec::new());
+    let (mut watch, mut changed) = (Watch::new(&[T::WATCHED], request), Vec::new());
     // Maps each watched resource to its rows, as name to label. A cluster has one row per pool.
     let mut rows: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
     let mut removed = BTreeMap::new();
     let mut update = watch.next(session, RetryPolicy::Short).await?;
+    let mut feed = WatchPrinter::new(ClusterColumn::of::<T>(session, cluster, console.format).await?);
     loop {
         match update {
             Update::Put(id, item) => {

@@ -3,12 +3,14 @@
 
 pub(crate) mod output;
 
+use muster_model::maintenance::label_selector::LabelSelector;
 use muster_proto::admin::v1::Status;
 use serde::Serialize;
 
 use crate::client::Session;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
+use crate::selection;
 use crate::verdict::{self, Outage, Verdict};
 
 /// The JSON and YAML output of `status`: the server's response, if any, and the health verdict.
@@ -19,8 +21,12 @@ struct StatusOutput<'a> {
     verdict: &'a Verdict,
 }
 
-pub(crate) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let (status, verdict) = match Box::pin(verdict::fetch(session)).await {
+pub(crate) async fn run(
+    selector: Option<&LabelSelector>,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let (status, verdict) = match Box::pin(verdict::fetch(session, selector)).await {
         Ok(fetched) => fetched,
         // A server that hangs results in `Failed`.
         Err(failure) if matches!(failure.exit, Exit::Unreachable | Exit::Failed) => {
@@ -32,8 +38,15 @@ pub(crate) async fn run(session: &Session, console: &mut Console) -> Result<Exit
         }
         Err(failure) => return Err(failure),
     };
-    let top = output::verdict_text(&verdict) + "\n";
-    let screen = top + &output::status_fields(&status, console.now()).render();
+    // Without quorum, the verdict lists no clusters.
+    if let Some(selector) = selector.filter(|_| verdict.clusters.is_empty() && !status.stale) {
+        return Err(selection::no_match(selector));
+    }
+    let clusters = (!verdict.clusters.is_empty()).then(|| output::cluster_table(&verdict.clusters).render(false));
+    let fields = selector.is_none().then(|| output::status_fields(&status, console.now()).render());
+    let sections: Vec<String> =
+        [Some(output::verdict_text(&verdict)), clusters, fields].into_iter().flatten().collect();
+    let screen = sections.join("\n");
     let answer = StatusOutput { status: Some(&status), verdict: &verdict };
     console.print_result("Status", &answer, &format!("server/{}", status.server_id), &screen)?;
     Ok(output::status_exit(&status, &verdict))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
-use muster_model::{Selector, naming::NamePattern};
+use muster_model::{Selector, maintenance::label_selector::LabelSelector, naming::NamePattern};
 use muster_proto::admin::v1::Node;
 
 /// Maximum accepted duration: 10 years. A longer one is most likely a typo.
@@ -173,7 +173,10 @@ impl Condition {
 
 /// A label selector in kubectl syntax: `a=b,c!=d,e`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LabelQuery(Vec<LabelTerm>);
+pub struct LabelQuery {
+    text: String,
+    terms: Vec<LabelTerm>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum LabelTerm {
@@ -184,12 +187,19 @@ enum LabelTerm {
 
 impl LabelQuery {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        text.split(',').map(LabelTerm::parse).collect::<Result<_, _>>().map(Self)
+        let terms = text.split(',').map(LabelTerm::parse).collect::<Result<_, _>>()?;
+        Ok(Self { text: text.to_owned(), terms })
+    }
+
+    /// Converts the query to a selector of clusters. Unlike machines, they have only valid Kubernetes
+    /// labels.
+    pub(crate) fn selector(&self) -> Result<LabelSelector, String> {
+        LabelSelector::try_from(self.text.clone()).map_err(|problem| format!("--selector {problem}"))
     }
 
     /// Checks whether `labels` satisfies every term of the query.
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
-        self.0.iter().all(|term| match term {
+        self.terms.iter().all(|term| match term {
             LabelTerm::Is(key, value) => labels.get(key) == Some(value),
             LabelTerm::IsNot(key, value) => labels.get(key) != Some(value),
             LabelTerm::Has(key) => labels.contains_key(key),

@@ -57,6 +57,27 @@ impl Table {
         self
     }
 
+    /// Inserts a first column with one cell for each row, unless the table has that column already.
+    /// `width_min` is as in [`Table::with_widths`].
+    pub(crate) fn prepend_column<'a>(
+        &mut self,
+        name: &'static str,
+        width_min: u16,
+        cells: impl Iterator<Item = &'a str>,
+    ) {
+        if self.header.contains(&name) {
+            return;
+        }
+        self.header.insert(0, name);
+        if !self.widths_min.is_empty() {
+            self.widths_min.insert(0, width_min);
+        }
+        for (row, cell) in self.rows.iter_mut().zip(cells) {
+            row.cells.insert(0, if cell.is_empty() { EMPTY.to_owned() } else { plain(cell) });
+            row.highlight = row.highlight.map(|(index, colour)| (index + 1, colour));
+        }
+    }
+
     /// Adds a row. Cells are escaped with [`plain`], and empty cells are shown as `<none>`.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) -> &mut Self {
         let cells = cells.into_iter().map(|cell| if cell.is_empty() { EMPTY.to_owned() } else { plain(&cell) });
@@ -154,6 +175,19 @@ mod tests {
             "NAME          PHASE    AGE\n\
              n1            Ready    5m\n\
              a-long-name   Failed   <none>\n"
+        );
+    }
+
+    #[test]
+    fn prepended_column_keeps_the_highlighted_cells_and_is_not_repeated() {
+        let mut table = mk_table();
+        table.prepend_column("CLUSTER", 0, ["prod", ""].into_iter());
+        table.prepend_column("CLUSTER", 0, ["prod", ""].into_iter());
+        assert_eq!(
+            table.render(true),
+            "CLUSTER   NAME          PHASE    AGE\n\
+             prod      n1            \u{1b}[32mReady\u{1b}[0m    5m\n\
+             <none>    a-long-name   \u{1b}[31mFailed\u{1b}[0m   <none>\n"
         );
     }
 

@@ -181,7 +181,7 @@ async fn fetch_lists(fleet: &mut Fleet, session: &Session) {
     let mut skipped = Vec::new();
     let mut missing = |about, failure: Failure| skipped.push(SkippedCheck { about, why: failure.message });
     if fleet.status.as_ref().is_some_and(|status| !status.stale) {
-        match Box::pin(crate::verdict::fetch(session)).await {
+        match Box::pin(crate::verdict::fetch(session, None)).await {
             Ok((_, verdict)) => fleet.verdict = Some(verdict),
             Err(failure) => missing("problems", failure),
         }

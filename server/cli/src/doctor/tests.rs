@@ -53,6 +53,7 @@ fn found(change: impl FnOnce(&mut Fleet)) -> Vec<Problem> {
     let verdict = muster_health::evaluate(&muster_health::FleetView {
         nodes,
         clusters,
+        is_selection: false,
         status: fleet.status.as_ref(),
         now: noon(),
     });

@@ -4,25 +4,25 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
+use crate::selection::{ChangeArgs, Selection};
+
 /// Subcommands of `muster cluster snapshot`.
 #[derive(Debug, Subcommand)]
 pub enum SnapshotCommand {
     /// Take an etcd snapshot now and wait until the servers have stored it
     Take {
-        /// Cluster name or ID
-        name: String,
+        /// The clusters.
+        #[command(flatten)]
+        change: ChangeArgs,
         /// Control plane node that takes the snapshot [default: the next in turn]
-        #[arg(long)]
+        #[arg(long, conflicts_with_all = ["selector", "dry_run"])]
         node: Option<String>,
         /// Copy the node's etcd data even if its member has no quorum or is not running
-        #[arg(long, requires = "node")]
+        #[arg(long, requires = "node", conflicts_with_all = ["selector", "dry_run"])]
         without_quorum: bool,
     },
     /// List etcd snapshots and the servers that hold a copy
-    List {
-        /// Cluster name or ID
-        name: String,
-    },
+    List(Selection),
     /// Keep a snapshot until it is unpinned
     Pin {
         /// Cluster name or ID

@@ -33,6 +33,7 @@ pub(crate) fn job_table(jobs: &[Job], wide: bool, now: Timestamp) -> Table {
 impl Item for Job {
     const KIND: &'static str = "";
     const LIST: &'static str = "JobList";
+    const CLUSTER: Option<fn(&Self) -> &str> = Some(|job| job.cluster.as_str());
 
     fn name(&self) -> String {
         format!("job/{}", self.id)

@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use muster_proto::admin::v1::{DrainOptions, RolloutOptions};
+use muster_proto::admin::v1::{DrainOptions, RolloutOptions, maintain_nodes_request::Action};
 
 use crate::common_args::values::{self, LabelQuery};
+use crate::selection::ChangeArgs;
 
 const DRAIN_HEADING: &str = "Drain options (default: the pool's settings)";
 
@@ -35,23 +36,50 @@ pub enum MaintenanceCommand {
 /// Arguments of `muster cluster upgrade`.
 #[derive(Debug, Args)]
 pub struct UpgradeArgs {
-    /// Cluster name or ID; optional if there is only one cluster
-    pub name: Option<String>,
+    /// The clusters to upgrade.
+    #[command(flatten)]
+    pub change: ChangeArgs,
     /// Target Kubernetes version, e.g. v1.36.3
     #[arg(long, value_name = "VERSION")]
     pub to: String,
-    /// Print the plan without changing anything
-    #[arg(long)]
-    pub dry_run: bool,
     /// Return immediately; the operation continues on the servers
     #[arg(long)]
     pub no_wait: bool,
-    /// Skip the confirmation prompt
-    #[arg(short, long)]
-    pub yes: bool,
     /// The options of the rollout.
     #[command(flatten)]
     pub rollout: RolloutArgs,
+}
+
+/// Arguments of `muster cluster patch`.
+#[derive(Debug, Args)]
+pub struct PatchClustersArgs {
+    /// The updates to install.
+    #[command(flatten)]
+    pub updates: UpdateArgs,
+    /// The clusters, and the options of their drains.
+    #[command(flatten)]
+    pub nodes: ClusterNodesArgs,
+}
+
+/// Arguments of the commands that maintain all nodes of clusters.
+#[derive(Debug, Args)]
+pub struct ClusterNodesArgs {
+    /// The clusters.
+    #[command(flatten)]
+    pub change: ChangeArgs,
+    /// Select only the nodes of this pool in each cluster
+    #[arg(long)]
+    pub pool: Option<String>,
+    /// Return immediately; the operations continue on the servers
+    #[arg(long)]
+    pub no_wait: bool,
+    /// Start even if a pool's maxUnavailable is reached, a cluster is paused or other nodes have
+    /// failed
+    #[arg(long)]
+    pub now: bool,
+    /// The options of the drains.
+    #[command(flatten)]
+    pub drain: DrainOptionArgs,
 }
 
 /// The rollout options of `muster cluster apply` and `muster cluster upgrade`.
@@ -216,15 +244,36 @@ pub struct RebootArgs {
 /// Arguments of `muster node patch`.
 #[derive(Debug, Args)]
 pub struct PatchArgs {
+    /// The updates to install.
+    #[command(flatten)]
+    pub updates: UpdateArgs,
+    /// The nodes, and the options of their drains.
+    #[command(flatten)]
+    pub nodes: DrainArgs,
+}
+
+/// The options that select the updates of a patch.
+#[derive(Debug, Args)]
+pub struct UpdateArgs {
     /// Update only the packages that have a security update
     #[arg(long)]
     pub security: bool,
     /// Update only containerd and runc, from a replaced bundle
     #[arg(long, conflicts_with = "security")]
     pub runtime: bool,
-    /// The nodes, and the options of their drains.
-    #[command(flatten)]
-    pub nodes: DrainArgs,
+}
+
+impl UpdateArgs {
+    /// Returns the action that installs these updates.
+    pub(crate) fn action(&self) -> Action {
+        if self.runtime {
+            Action::PatchRuntime
+        } else if self.security {
+            Action::PatchSecurity
+        } else {
+            Action::Patch
+        }
+    }
 }
 
 /// Arguments of a command that disrupts nodes.

@@ -31,14 +31,7 @@ pub(crate) async fn run(
             (Action::Reboot, args.nodes.start.which, Some(args.nodes.drain.options()), args.nodes.start.now)
         }
         MaintenanceCommand::Patch(args) => {
-            let action = if args.runtime {
-                Action::PatchRuntime
-            } else if args.security {
-                Action::PatchSecurity
-            } else {
-                Action::Patch
-            };
-            (action, args.nodes.start.which, Some(args.nodes.drain.options()), args.nodes.start.now)
+            (args.updates.action(), args.nodes.start.which, Some(args.nodes.drain.options()), args.nodes.start.now)
         }
         MaintenanceCommand::RestartKubelet(args) => (Action::RestartKubelet, args.which, None, args.now),
         MaintenanceCommand::Uncordon(which) => (Action::Uncordon, which, None, false),
@@ -87,7 +80,8 @@ pub fn applies_to(action: Action, node: &Node) -> bool {
     }
 }
 
-fn may_reboot(action: Action) -> bool {
+/// Checks whether `action` can reboot a machine.
+pub(super) fn may_reboot(action: Action) -> bool {
     matches!(action, Action::Reboot | Action::Patch | Action::PatchSecurity)
 }
 
@@ -113,6 +107,17 @@ async fn select_nodes(
     Ok(nodes)
 }
 
+/// Returns the words that precede the names of the nodes in a prompt or a plan.
+pub(super) fn verb(action: Action) -> &'static str {
+    match action {
+        Action::RestartKubelet => "Restart the kubelet of",
+        Action::Patch => "Install all OS updates on",
+        Action::PatchSecurity => "Install security updates on",
+        Action::PatchRuntime => "Install the bundle's containerd and runc on",
+        _ => action.as_str_name(),
+    }
+}
+
 /// Asks the user to confirm `action`, and warns if the API depends on one of the nodes.
 async fn confirm(
     action: Action,
@@ -121,14 +126,7 @@ async fn confirm(
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let verb = match action {
-        Action::RestartKubelet => "Restart the kubelet of",
-        Action::Patch => "Install all OS updates on",
-        Action::PatchSecurity => "Install security updates on",
-        Action::PatchRuntime => "Install the bundle's containerd and runc on",
-        _ => action.as_str_name(),
-    };
-    let mut question = format!("{verb} {}?", node_names(nodes.iter()));
+    let mut question = format!("{} {}?", verb(action), node_names(nodes.iter()));
     let takes_down = action == Action::Drain || may_reboot(action);
     for plane in nodes.iter().filter(|node| takes_down && node.role == Role::ControlPlane.word()) {
         match api_outage(&session.cluster(&plane.cluster).await?, plane) {

@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use muster_model::{maintenance::upgrade::NamedFile, release::VersionNumbers};
-use muster_proto::admin::v1::{MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease};
+use muster_proto::admin::v1::{Cluster, MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease};
 
 use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, plain, plain_lines, read_file};
 use crate::exit::{Exit, Failure};
 use crate::maintenance::args::{RolloutArgs, UpgradeArgs};
 use crate::maintenance::output::rollout_plan;
+use crate::selection::ChangeArgs;
+use crate::selection::change::{self, Change, Plan, PlanVerdict, Submitted, Until};
 use crate::{operation, show};
 
 /// The types of the operations that are rollouts.
@@ -19,7 +21,8 @@ pub const TYPES: &[&str] = &["upgrade", "configuration-change", "ca-rotation"];
 /// The maximum size in bytes of a file that lists the files of releases.
 const FILES_BYTES_MAX: u64 = 4 << 20;
 
-type Files = BTreeMap<String, Vec<NamedFile>>;
+/// The binaries and images of each Kubernetes version.
+pub(crate) type Files = BTreeMap<String, Vec<NamedFile>>;
 
 pub(crate) async fn upgrade(
     args: &UpgradeArgs,
@@ -27,24 +30,23 @@ pub(crate) async fn upgrade(
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let cluster = session.chosen_cluster(args.name.as_deref().or(chosen)).await?;
-    let name = plain(&show::cluster_name(&cluster));
-    let request = UpgradeClusterRequest {
-        request_id: request_id(),
-        releases: read_releases(&args.rollout, &show::spec(&cluster).kubernetes.version, &args.to, console)?,
-        cluster: cluster.id.clone(),
-        options: Some(args.rollout.options()),
-    };
+    let upgrade = Upgrade { args, files: read_files_option(&args.rollout, console)? };
+    if args.change.clusters.selector.is_some() {
+        let until = Until::unless(args.no_wait);
+        return Box::pin(change::run_on_selection(&upgrade, (&args.change, chosen), until, session, console)).await;
+    }
+    let cluster = session.chosen_cluster(args.change.clusters.name.as_deref().or(chosen)).await?;
+    let (name, request) = (plain(&show::cluster_name(&cluster)), upgrade.request(&cluster)?);
     let spinner = console.spinner("inspecting the cluster");
     let (plan, resource) = (plan(&request, session).await?, format!("cluster/{name}"));
     drop(spinner);
-    if args.dry_run || !plan.blockers.is_empty() {
+    if args.change.dry_run || !plan.blockers.is_empty() {
         console.print_result("RolloutPlan", &plan, &resource, &rollout_plan(&name, &plan))?;
         return check_blockers(&plan);
     }
     if !plan.unchanged {
         console.warn(&rollout_plan(&name, &plan));
-        console.confirm("Begin?", args.yes)?;
+        console.confirm("Begin?", args.change.yes)?;
     }
     // Send an unchanged request too, because it updates the options of a running rollout.
     let started = session.call_slow(async |client| client.clusters().upgrade_cluster(request.clone()).await).await?;
@@ -53,6 +55,63 @@ pub(crate) async fn upgrade(
         return console.print_result("Cluster", &cluster, &resource, &text);
     }
     operation::finish(&started.items, args.no_wait, session, console).await
+}
+
+/// The upgrade that a command line requests.
+struct Upgrade<'a> {
+    args: &'a UpgradeArgs,
+    /// The content of `--files`.
+    files: Option<Files>,
+}
+
+impl Upgrade<'_> {
+    fn request(&self, cluster: &Cluster) -> Result<UpgradeClusterRequest, Failure> {
+        let (args, from) = (self.args, show::spec(cluster).kubernetes.version);
+        Ok(UpgradeClusterRequest {
+            request_id: request_id(),
+            releases: releases(&from, &args.rollout.via, &args.to, self.files.as_ref())?,
+            cluster: cluster.id.clone(),
+            options: Some(args.rollout.options()),
+        })
+    }
+}
+
+impl Change for Upgrade<'_> {
+    type Target = Cluster;
+    type Request = UpgradeClusterRequest;
+
+    fn verb(&self) -> &'static str {
+        "Upgrade"
+    }
+
+    async fn plan(
+        &self,
+        cluster: Cluster,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<Plan<Self::Request>, Failure> {
+        let request = self.request(&cluster)?;
+        let _spinner = console.spinner("inspecting the cluster");
+        let planned = Box::pin(plan(&request, session)).await?;
+        let verdict = match check_blockers(&planned) {
+            Err(blocked) => PlanVerdict::Blocked(blocked),
+            Ok(()) if planned.unchanged => PlanVerdict::Proceed(request),
+            Ok(()) => PlanVerdict::Confirm(request),
+        };
+        let text = rollout_plan(&show::cluster_name(&cluster), &planned);
+        Ok(Plan { text, details: change::details(&planned, console)?, verdict })
+    }
+
+    async fn submit(&self, request: Self::Request, session: &Session, _: &mut Console) -> Result<Submitted, Failure> {
+        let started =
+            session.call_slow(async |client| client.clusters().upgrade_cluster(request.clone()).await).await?;
+        let message = if started.items.is_empty() {
+            format!("already runs {}", with_v_prefix(&self.args.to))
+        } else {
+            String::new()
+        };
+        Ok(Submitted { message, operations: started.items, ..Submitted::default() })
+    }
 }
 
 /// Checks that nothing blocks `plan`.
@@ -72,19 +131,12 @@ pub(crate) fn check_blockers(plan: &RolloutPlan) -> Result<(), Failure> {
     Err(Failure::new(Exit::Invalid, format!("the rollout cannot begin:{reasons}{keep}")))
 }
 
-/// Returns the Kubernetes releases to install for an upgrade from version `from` to version `to`,
-/// based on the `--via` and `--files` options.
+/// Reads the file that `--files` names, if any.
 ///
 /// # Errors
-/// Fails if `--files` is unreadable, invalid or lacks one of the versions.
-pub(crate) fn read_releases(
-    args: &RolloutArgs,
-    from: &str,
-    to: &str,
-    console: &mut Console,
-) -> Result<Vec<UpgradeRelease>, Failure> {
-    let files = args.files.as_deref().map(|path| read_files(path, console)).transpose()?;
-    releases(from, &args.via, to, files.as_ref())
+/// Fails if it is unreadable or invalid.
+pub(crate) fn read_files_option(args: &RolloutArgs, console: &mut Console) -> Result<Option<Files>, Failure> {
+    args.files.as_deref().map(|path| read_files(path, console)).transpose()
 }
 
 fn with_v_prefix(version: &str) -> String {
@@ -138,26 +190,70 @@ pub(crate) enum Action {
     Resume,
 }
 
-pub(crate) async fn send_maintenance_action(
-    name: Option<&str>,
+impl Action {
+    /// Returns the cluster's state after the action.
+    fn result(self) -> &'static str {
+        match self {
+            Self::Pause => "paused; operations in progress run to completion",
+            Self::Resume => "resumed",
+        }
+    }
+
+    async fn send(self, cluster: String, session: &Session) -> Result<Cluster, Failure> {
+        let request = MaintenanceRequest { request_id: request_id(), cluster };
+        session
+            .call(async |client| match self {
+                Self::Pause => client.clusters().pause_maintenance(request.clone()).await,
+                Self::Resume => client.clusters().resume_maintenance(request.clone()).await,
+            })
+            .await
+    }
+}
+
+impl Change for Action {
+    type Target = Cluster;
+    /// The cluster's ID.
+    type Request = String;
+
+    fn verb(&self) -> &'static str {
+        match self {
+            Self::Pause => "Pause",
+            Self::Resume => "Resume",
+        }
+    }
+
+    async fn plan(&self, cluster: Cluster, _: &Session, _: &mut Console) -> Result<Plan<String>, Failure> {
+        let mut lines = vec![format!("{} rollouts, reboots and drains", self.verb())];
+        // A user who resumes many clusters may not know that Muster has paused one of them.
+        let pauses =
+            cluster.maintenance.iter().filter(|_| matches!(self, Self::Resume)).flat_map(|it| &it.safety_pauses);
+        lines.extend(
+            pauses.map(|pause| format!("  warning: Muster has paused this cluster: {}", plain(&pause.message))),
+        );
+        Ok(Plan::confirm(&cluster, &lines.join("\n"), cluster.id.clone()))
+    }
+
+    async fn submit(&self, cluster: String, session: &Session, _: &mut Console) -> Result<Submitted, Failure> {
+        Box::pin(self.send(cluster, session)).await?;
+        Ok(Submitted { message: self.result().to_owned(), ..Submitted::default() })
+    }
+}
+
+/// Pauses or resumes the selected clusters. `chosen` is the value of `--cluster`.
+pub(crate) async fn control(
     action: Action,
+    args: &ChangeArgs,
+    chosen: Option<&str>,
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let cluster = session.chosen_cluster(name).await?.id;
-    let request = MaintenanceRequest { request_id: request_id(), cluster };
-    let cluster = session
-        .call(async |client| match action {
-            Action::Pause => client.clusters().pause_maintenance(request.clone()).await,
-            Action::Resume => client.clusters().resume_maintenance(request.clone()).await,
-        })
-        .await?;
+    if args.needs_plan() {
+        return Box::pin(change::run_on_selection(&action, (args, chosen), Until::Submitted, session, console)).await;
+    }
+    let id = session.chosen_cluster(args.clusters.name.as_deref().or(chosen)).await?.id;
+    let cluster = Box::pin(action.send(id, session)).await?;
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
-    let done = match action {
-        Action::Pause => "is paused; operations in progress run to completion",
-        Action::Resume => "is resumed",
-    };
-    console.print_result("Cluster", &cluster, &name, &format!("{name} {done}"))
+    console.print_result("Cluster", &cluster, &name, &format!("{name} is {}", action.result()))
 }
 
 #[cfg(test)]

@@ -298,6 +298,7 @@ impl Item for Node {
     const LIST: &'static str = "NodeList";
     const WIDTHS: &'static [u16] = &[16, 13, 21, 5, 7, 8];
     const WATCHED: Kind = Kind::Node;
+    const CLUSTER: Option<fn(&Self) -> &str> = Some(|node| node.cluster.as_str());
 
     fn of(item: put::Item) -> Vec<Self> {
         if let put::Item::Node(one) = item { vec![one] } else { Vec::new() }

@@ -49,6 +49,7 @@ impl Item for Event {
     const KIND: &'static str = "Event";
     const LIST: &'static str = "EventList";
     const WIDTHS: &'static [u16] = &[6, 7, 22, 16];
+    const CLUSTER: Option<fn(&Self) -> &str> = Some(|event| event.cluster.as_str());
 
     fn name(&self) -> String {
         format!("event/{}", self.sequence)

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Kind, put};
 use serde::Serialize;
 
+use crate::client::Session;
 use crate::common_args::Format;
 use crate::console::{Console, Document, Items, Table, json_line, plain, yaml};
 use crate::exit::Failure;
@@ -13,6 +14,36 @@ use crate::exit::Failure;
 /// Maximum number of suggested commands shown below a table, so that they do not push the table off
 /// the screen.
 const NEXT_SHOWN: usize = 8;
+
+/// The minimum width of the cluster column in rows that are streamed one at a time.
+const CLUSTER_WIDTH: u16 = 12;
+
+/// Whether a table begins with each resource's cluster.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum ClusterColumn {
+    #[default]
+    Hidden,
+    Shown,
+}
+
+impl ClusterColumn {
+    /// Returns `Shown` if the user has several clusters, and `--cluster` has not `chosen` one.
+    ///
+    /// # Errors
+    /// Fails if the clusters cannot be listed.
+    pub(crate) async fn of<T: Item>(session: &Session, chosen: Option<&str>, format: Format) -> Result<Self, Failure> {
+        let may_be_needed = T::CLUSTER.is_some() && chosen.is_none() && matches!(format, Format::Table | Format::Wide);
+        let is_needed = may_be_needed && Box::pin(session.has_several_clusters()).await?;
+        Ok(if is_needed { Self::Shown } else { Self::Hidden })
+    }
+
+    fn add<T: Item>(self, mut table: Table, items: &[T]) -> Table {
+        if let (Self::Shown, Some(cluster)) = (self, T::CLUSTER) {
+            table.prepend_column("CLUSTER", CLUSTER_WIDTH, items.iter().map(cluster));
+        }
+        table
+    }
+}
 
 /// A resource that `muster get` can list.
 pub(crate) trait Item: Serialize + Clone {
@@ -26,6 +57,8 @@ pub(crate) trait Item: Serialize + Clone {
     /// The resource kind to request from the `Watch` RPC. Unspecified for events, which have their
     /// own stream.
     const WATCHED: Kind = Kind::Unspecified;
+    /// Returns the name of a resource's cluster. Set if the table can lack a column for it.
+    const CLUSTER: Option<fn(&Self) -> &str> = None;
 
     /// Extracts the resources of this type from an item of the `Watch` stream. One item can yield
     /// several, such as the pools of a cluster.
@@ -68,6 +101,16 @@ pub(crate) trait Item: Serialize + Clone {
 /// Prints a list of resources. If `single` is set and there is exactly one resource, JSON and YAML
 /// output omits the enclosing list.
 pub(crate) fn show<T: Item>(items: &[T], single: bool, console: &mut Console) -> Result<(), Failure> {
+    show_with(items, single, ClusterColumn::Hidden, console)
+}
+
+/// Prints a list like [`show`], for resources that may belong to several clusters.
+pub(crate) fn show_with<T: Item>(
+    items: &[T],
+    single: bool,
+    column: ClusterColumn,
+    console: &mut Console,
+) -> Result<(), Failure> {
     match (console.format, items) {
         (Format::Json | Format::Yaml, [only]) if single && !T::KIND.is_empty() => {
             console.document(&Document::new(T::KIND, only))
@@ -80,7 +123,7 @@ pub(crate) fn show<T: Item>(items: &[T], single: bool, console: &mut Console) ->
         }
         (Format::Table | Format::Wide, _) => {
             let table = T::table(items, console.format == Format::Wide, console.now());
-            console.table(&table)?;
+            console.table(&column.add(table, items))?;
             print_next_steps(items, console);
             Ok(())
         }
@@ -115,9 +158,14 @@ pub(crate) struct WatchPrinter {
     /// after the watch reconnects.
     printed: BTreeMap<String, String>,
     header: bool,
+    column: ClusterColumn,
 }
 
 impl WatchPrinter {
+    pub(crate) fn new(column: ClusterColumn) -> Self {
+        Self { column, ..Self::default() }
+    }
+
     /// Prints the items that changed since they were last printed.
     pub(crate) fn changes<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
         let mut changed = Vec::new();
@@ -146,6 +194,7 @@ impl WatchPrinter {
             Format::Name => items.iter().try_for_each(|item| console.data(&item.name())),
             Format::Table | Format::Wide => {
                 let table = T::table(items, console.format == Format::Wide, console.now()).with_widths(T::WIDTHS);
+                let table = self.column.add(table, items);
                 if std::mem::replace(&mut self.header, true) { console.rows(&table) } else { console.table(&table) }
             }
         }

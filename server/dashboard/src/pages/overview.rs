@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use muster_cli::certificate_renewal::output::certificates_until;
-use muster_cli::cluster::output::heading_version;
+use muster_cli::cluster::output::{heading_version, labels};
 use muster_cli::console::plain;
 use muster_cli::etcd_backup::output::snapshot_summary;
 use muster_cli::maintenance::output::maintenance_lines;
@@ -12,7 +12,7 @@ use muster_model::release::versions::EXAMPLE_RELEASE;
 use muster_proto::admin::v1::Cluster;
 
 use super::layout::{self, Section};
-use super::{View, cluster, parts, problems, tiles};
+use super::{View, cluster, parts, problems, tiles, versions};
 use crate::choices::may_approve;
 use crate::machines::{expected_count, progress_summary};
 use crate::table::{Search, Totals};
@@ -41,6 +41,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
             }
             div { h2 { "Machines" } (tiles::picture(view, &Search::default())) }
         }
+        (versions::section(view))
         section #events data-live { h2 { "Recent events" } (parts::events(view.events.iter().rev().take(EVENTS))) }
     };
     layout::page(Section::Overview, "Overview", view, &content)
@@ -118,7 +119,7 @@ pub(super) fn clusters_page(view: &View<'_>) -> Markup {
         @for it in sorted(view) {
             @let name = show::cluster_name(it);
             tr #{ "cluster-" (name) } {
-                th scope="row" { (parts::cluster_link(&name)) small { (plain(&show::endpoint(it))) } }
+                th scope="row" { (parts::cluster_link(&name)) small { (plain(&show::endpoint(it))) } small { (plain(&labels(it))) } }
                 td { (cluster::health(it)) small { (certificates_until(it).unwrap_or_default()) } }
                 td { (plain(&heading_version(it))) }
                 td { (readiness(view, it)) }
@@ -133,6 +134,7 @@ pub(super) fn clusters_page(view: &View<'_>) -> Markup {
                 (parts::table("Clusters", &["Name", "Health", "Kubernetes", "Ready", "Last snapshot"], &rows))
             }
         }
+        (versions::section(view))
     };
     layout::page(Section::Clusters, "Clusters", view, &content)
 }

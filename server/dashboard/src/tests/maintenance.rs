@@ -43,3 +43,34 @@ async fn upgrade_is_shown_with_its_progress_blockers_timeline_and_a_retry_button
         assert!(texts.iter().all(|text| body.contains(text)), "{path}: {body}");
     }
 }
+
+#[tokio::test]
+#[ignore = "e2e: slow"]
+async fn overview_shows_which_version_has_reached_which_cluster() {
+    let pages = mk_open().await;
+    let rollout = Some(Rollout { to: "v1.36.10".into(), ..Rollout::default() });
+    let waiting = ClusterMaintenance { rollout, waits: vec!["<b>window</b>".into()], ..ClusterMaintenance::default() };
+    let clusters = [("prod", "v1.36.9", Some(waiting)), ("staging", "v1.36.10", None)];
+    pages.fleet_cache.change(|records| {
+        records.clusters.clear();
+        for (name, version, maintenance) in clusters.clone() {
+            let cluster =
+                Cluster { id: name.into(), running_version: version.into(), maintenance, ..Cluster::default() };
+            records.clusters.insert(name.into(), cluster);
+        }
+    });
+    send_verdict(&pages.fleet_cache);
+    for path in ["/", "/clusters"] {
+        let body = pages.get(path).await.2;
+        let section = body.split("id=\"fleet-versions\"").nth(1).unwrap().split("</section>").next().unwrap();
+        let cells: Vec<Vec<&str>> = section.split("<tr>").skip(2).map(|row| row.split("<td").collect()).collect();
+        assert_eq!(cells.len(), 2, "{section}");
+        let (newest, oldest) = (&cells[0], &cells[1]);
+        assert!(newest[0].contains("v1.36.10") && newest[1].contains(">staging<"), "{section}");
+        assert!(newest[2].contains(">prod<") && newest[2].contains("&lt;b&gt;window"), "{section}");
+        assert!(
+            oldest[0].contains("v1.36.9") && oldest[1].contains(">prod<") && !oldest[2].contains("<a"),
+            "{section}"
+        );
+    }
+}

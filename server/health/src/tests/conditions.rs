@@ -45,7 +45,7 @@ fn unknown(kind: &str, seconds: i64) -> Condition {
 impl Fleet {
     fn verdict(&self) -> Verdict {
         let (nodes, clusters) = (self.nodes.iter().collect(), vec![&self.cluster]);
-        crate::evaluate(&FleetView { nodes, clusters, status: Some(&mk_status()), now: noon() })
+        crate::evaluate(&FleetView { nodes, clusters, status: Some(&mk_status()), now: noon(), is_selection: false })
     }
 
     fn headings(&self) -> Vec<String> {

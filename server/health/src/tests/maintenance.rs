@@ -94,6 +94,7 @@ fn stopped_rollout_names_all_failed_nodes() {
         clusters: vec![&cluster],
         status: Some(&mk_status()),
         now: noon(),
+        ..FleetView::default()
     });
     assert_eq!(verdict.sentence, "1 problem: the rollout of prod has stopped.");
     let (reason, next) = (&verdict.problems[0].reason, verdict.problems[0].fix_line());

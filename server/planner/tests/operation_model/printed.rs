@@ -13,7 +13,7 @@ impl Model {
         let cluster = clusters::wire::for_verdict(state, self.cluster(), now_ms);
         let nodes: Vec<_> = state.nodes.values().map(|it| nodes::wire::for_verdict(state, it, &mut digests)).collect();
         let now = jiff::Timestamp::from_millisecond(now_ms.try_into().unwrap()).unwrap();
-        let fleet = FleetView { nodes: nodes.iter().collect(), clusters: vec![&cluster], status: None, now };
+        let fleet = FleetView { nodes: nodes.iter().collect(), clusters: vec![&cluster], now, ..FleetView::default() };
         let mut lines = vec![self.last_refusal.clone()];
         for problem in muster_health::evaluate(&fleet).problems {
             lines.push(format!("{}: {}; {}", problem.what, problem.reason, problem.fix_line()));

@@ -107,6 +107,10 @@ pub(crate) async fn run(
     }
     spec::check(spec)?;
     let Some(cluster) = known else { return Box::pin(create(server, request, params)).await };
+    // The state machine checks this too, but a dry run does not reach it.
+    if !params.is_preview {
+        request.scope.check_labels(&cluster.spec, spec).map_err(ProposeError::Refused)?;
+    }
     spec::check_cross_field(spec, cluster.initialised.then_some(&cluster.spec))?;
     let mut addons = match params.addons.take() {
         None => AddonPlan::default(),

@@ -16,6 +16,8 @@ messages! {
     user_revoked(name, key) = "user {name} was revoked: key {key} is no longer accepted";
     outside_scope() = "this concerns the fleet, or a cluster outside your clusters";
     hardware_outside_scope() = "the machine has the hardware identifiers of a node outside your clusters";
+    labels_outside_scope() =
+        "metadata.labels differs from the cluster's labels, which only a fleet administrator can change";
     setting(kind, description) = "{kind} {description}";
     in_cluster(what, cluster) = "{what} in cluster {cluster}";
     ssh_key(fingerprint, comment) = "{fingerprint} {comment:?}";

@@ -92,6 +92,8 @@ fn option_is_rejected_if_it_would_have_no_effect_on_the_command() {
         ("node remove --waiting", "--cluster dev"),
         ("node drain n1", "--skip-drain"),
         ("cluster pause prod", "--cluster dev"),
+        ("cluster pause -l env=prod", "--cluster dev"),
+        ("get clusters -l env=prod", "--cluster dev"),
         ("node unlock n1", "--reason found"),
         ("get nodes n1", "--phase Ready"),
         ("get events 7", "--watch"),

@@ -1,7 +1,9 @@
 //! The output of `muster status`.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
-use muster_proto::admin::v1::{CertificateExpiry, Status};
+use muster_proto::admin::v1::{CertificateExpiry, ClusterSummary, Status};
 
 use crate::console::{Table, age, span, time_left};
 use crate::exit::Exit;
@@ -53,6 +55,15 @@ pub(crate) fn verdict_text(verdict: &Verdict) -> String {
     lines.join("\n") + "\n"
 }
 
+/// Builds the table with each cluster's version, the version of its running upgrade, and what it waits for.
+pub(crate) fn cluster_table(clusters: &[ClusterSummary]) -> Table {
+    let mut table = Table::new(["CLUSTER", "VERSION", "TARGET", "WAITS-FOR"]);
+    for ClusterSummary { name, version, target_version, waits_for } in clusters {
+        table.row([name, version, target_version, waits_for].map(String::clone));
+    }
+    table
+}
+
 /// Builds the detail fields of `muster status`.
 pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
     let mut fields = Fields::default();
@@ -98,11 +109,25 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
     }
     fields.table("Nodes", &table);
     let mut table = Table::new(["CERTIFICATE", "EXPIRES-IN"]);
-    for certificate in &status.certificates {
+    for certificate in shown_certificates(&status.certificates) {
         table.row([certificate.name.clone(), expires_in(certificate, now)]);
     }
     fields.table("Certificates", &table);
     fields
+}
+
+/// Returns the CAs to list. Of several clusters, this is only the CA that expires first.
+fn shown_certificates(all: &[CertificateExpiry]) -> Vec<&CertificateExpiry> {
+    let (mut shown, of_clusters): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.name.starts_with("fleet/"));
+    let clusters: BTreeSet<Option<&str>> = of_clusters.iter().map(|it| it.name.split('/').next()).collect();
+    if clusters.len() > 1 {
+        shown.extend(
+            of_clusters.iter().copied().min_by_key(|it| it.not_after.as_ref().map_or(i64::MAX, |at| at.seconds)),
+        );
+    } else {
+        shown.extend(of_clusters.iter().copied());
+    }
+    shown
 }
 
 /// Describes the last scheduled backup. Returns an empty string if none are scheduled.

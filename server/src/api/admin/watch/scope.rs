@@ -149,7 +149,7 @@ impl Scope {
             Kind::Verdict => {
                 let access = (self.role, &self.within);
                 let status = fleet::api::render(server, (seen, *stale), "", access);
-                Some(Item::Verdict(fleet::api::verdict::evaluate(server, &status, access).await))
+                Some(Item::Verdict(fleet::api::verdict::evaluate(server, &status, access, None).await))
             }
             Kind::Unspecified => None,
         }

@@ -8,8 +8,20 @@ use crate::{
     command::ApproveNode,
     message::msg,
     planted::{Bug, is_planted},
-    record::{Node, UserScope},
+    record::{ClusterSpec, Node, UserScope},
 };
+
+impl UserScope {
+    /// Checks that only a user of the whole fleet changes a cluster's labels. They decide which commands
+    /// for several clusters include the cluster.
+    ///
+    /// # Errors
+    /// Returns [`Refusal::NeedsAdministrator`] if this scope is limited and the labels differ.
+    pub fn check_labels(&self, stored: &ClusterSpec, new: &ClusterSpec) -> Result<(), Refusal> {
+        let is_allowed = self.is_fleet() || stored.labels == new.labels;
+        is_allowed.then_some(()).ok_or_else(|| Refusal::NeedsAdministrator(msg::labels_outside_scope()))
+    }
+}
 
 impl State {
     /// Rejects a command that would change a record outside `scope`. A command that is not listed here
@@ -24,7 +36,10 @@ impl State {
         let node = |id: &NodeId| self.nodes.get(id).is_none_or(|node| scope.includes_node(self, node));
         let operation = |number: u64| self.operation(number).is_some_and(|it| cluster(&it.cluster));
         let is_allowed = match command {
-            Command::UpdateCluster(it) => cluster(&it.id) && it.rollout.iter().all(|it| cluster(&it.cluster)),
+            Command::UpdateCluster(it) => {
+                require(cluster(&it.id) && it.rollout.iter().all(|it| cluster(&it.cluster)))?;
+                return self.clusters.get(&it.id).map_or(Ok(()), |stored| scope.check_labels(&stored.spec, &it.spec));
+            }
             Command::DeleteCluster(it) => cluster(&it.id),
             Command::SetCredentials(it) => cluster(&it.cluster),
             Command::SetAddons(it) => cluster(&it.cluster),
