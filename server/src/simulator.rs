@@ -5,7 +5,7 @@
 //! control planes report in `Preflight::simulated_faults`: `ApiServerDown`, `EtcdNoQuorum`,
 //! `DnsDown`, `Approves` (kubeadm's auto-approval binding exists again), `Blocks=NODE` (a Pod that
 //! cannot be evicted), `Unavailable=NODE`, `NoNode=NAME` (an etcd member without a Node),
-//! `OldEtcd=…` and `Etcd=VERSION`.
+//! `Volume=ROBUSTNESS` (one attached Longhorn volume), `OldEtcd=…` and `Etcd=VERSION`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -126,6 +126,11 @@ fn list(items: impl IntoIterator<Item = Value>) -> Answer {
     (200, json!({ "metadata": { "resourceVersion": "1" }, "items": Vec::from_iter(items) }))
 }
 
+fn longhorn_volume(robustness: &str) -> Value {
+    let metadata = json!({ "namespace": "longhorn-system", "name": "pvc-1" });
+    json!({ "metadata": metadata, "status": { "state": "attached", "robustness": robustness } })
+}
+
 impl Simulator {
     fn new(server: &Server, id: &ClusterId, is_anonymous: bool) -> Self {
         let (patched, signatures, deleted) = Default::default();
@@ -206,6 +211,8 @@ impl Simulator {
                 json!({ "metadata": { "namespace": "simulated", "name": "db" }, "spec": { "selector": {} }, "status": { "disruptionsAllowed": 0 } })
             })),
             (_, _, "certificatesigningrequests") => list([]),
+            (_, "apis", "longhorn.io") => (200, json!({ "versions": [{ "version": "v1beta2" }] })),
+            (_, "longhorn-system", "volumes") => list(fault("Volume=").map(longhorn_volume)),
             (method, "clusterrolebindings", _) if fault("Approves").next().is_some() && !self.0.deleted.lock().contains(path) => {
                 self.0.deleted.lock().extend((method == Method::DELETE).then(|| path.to_owned()));
                 (200, json!({}))

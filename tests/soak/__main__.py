@@ -7,7 +7,7 @@ import pathlib
 import sys
 import time
 
-from . import faults, steps, timeline, workloads  # noqa: F401 (importing faults registers all actions)
+from . import faults, steps, storage, timeline, workloads  # noqa: F401 (importing faults registers all actions)
 from .invariants import Watcher
 from .lab import Lab
 from .operations import bind_bmcs
@@ -55,6 +55,7 @@ def main(mode, work):
     save(rounds)
     if world.has_kubernetes:
         workloads.start(world)
+        storage.start(world)
     Watcher(world).start()
     for count, own_steps in enumerate(rounds, 1):
         world.log(f"== round {count}: {', '.join(' '.join([step.action, *step.targets]) for step in own_steps)}")

@@ -7,6 +7,7 @@ import unittest
 from . import faults, steps  # noqa: F401 (importing faults registers all actions)
 from .invariants import endangered_quorum, justify
 from .lab import CONTROL_PLANES, PowerChange
+from .storage import is_unprotected
 from .shrink import shrink
 from .user import is_useful
 from .world import Ledger, PowerReason
@@ -37,6 +38,12 @@ class Generator(unittest.TestCase):
 
 
 class Judges(unittest.TestCase):
+    def test_a_drain_is_unprotected_only_long_after_another_replica_was_reported_as_degraded(self):
+        self.assertTrue(is_unprotected("n5", 140, {"n4": 100}, degraded_since=101))
+        self.assertFalse(is_unprotected("n5", 110, {"n4": 100}, degraded_since=101))
+        self.assertFalse(is_unprotected("n4", 140, {"n4": 100}, degraded_since=101))
+        self.assertFalse(is_unprotected("n5", 161, {"n4": 100}, degraded_since=101))
+
     def test_muster_may_stop_an_etcd_member_only_while_the_others_run(self):
         self.assertIsNone(endangered_quorum({"n1": 100}, set()))
         self.assertIsNone(endangered_quorum({"n1": 100, "n2": 200}, {"n2"}))

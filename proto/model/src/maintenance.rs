@@ -6,12 +6,14 @@
 pub mod drain;
 pub mod gates;
 pub mod label_selector;
+pub mod object_gate;
 pub mod patch;
 pub mod seconds;
 pub mod upgrade;
 
 use serde_json::Value;
 
+use self::object_gate::OBJECT_GATES_MAX;
 use crate::{ClusterSpec, Pool, Role, check::Faults};
 
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
@@ -141,6 +143,12 @@ impl ClusterSpec {
         if !domain.is_empty() && !crate::names::is_label_key(domain) {
             let problem = format!("{domain:?} is not the key of a label: write it like topology.kubernetes.io/zone");
             faults.add("spec.maintenanceDomain", problem);
+        }
+        if self.object_gates().len() > OBJECT_GATES_MAX {
+            faults.add(
+                "spec.pools",
+                format!("have more than {OBJECT_GATES_MAX} different entries in healthGate.objects"),
+            );
         }
         for (at, pool) in self.pools.iter().enumerate() {
             pool.health_gate.check(&format!("spec.pools[{at}].healthGate"), faults);

@@ -92,6 +92,18 @@ pub(crate) fn pending_power_cuts(known: &FleetView<'_>, cluster: &Cluster) -> Ve
     all.chunk_by(|one, next| one.operation == next.operation).map(describe).collect()
 }
 
+/// Returns a notice for each pool whose work waits for the cluster's objects. A long wait is also a [`problem`].
+pub(crate) fn closed_gates(cluster: &Cluster) -> Vec<Problem> {
+    let name = cluster_name(cluster);
+    let describe = |reason: &String| {
+        let what = format!("the {} of {name} waits for a health gate", work(cluster));
+        let fix = fix!["it continues once the objects are healthy; to follow it" => "muster cluster describe {name}"];
+        let problem = Problem::new(Kind::MaintenanceWaiting, &name, &what, reason, fix);
+        Problem { severity: Severity::Notice.into(), ..problem }
+    };
+    cluster.maintenance.iter().flat_map(|maintenance| &maintenance.closed_gates).map(describe).collect()
+}
+
 /// Returns a problem for each pool that lacks the updates of an automatic patch.
 pub(crate) fn failed_patches(cluster: &Cluster) -> Vec<Problem> {
     let name = cluster_name(cluster);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use muster_model::{
     Certificates, ClusterSpec, KubeadmFields, Pool, Role,
     check::{Fault, Faults},
+    maintenance::object_gate::OBJECT_GATES_MAX,
     names,
 };
 use serde_json::{Value, json};
@@ -12,6 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     config::{Taint, external_etcd_files, validate_extra},
     endpoint::Endpoint,
+    gate_expression::GateExpression,
     spec_secrets, subnets,
     version::KubernetesVersion,
 };
@@ -42,6 +44,7 @@ pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     for (at, pool) in spec.pools.iter().enumerate() {
         check_pool(spec, pool, &format!("spec.pools[{at}]"), &mut faults);
     }
+    check_gate_expressions(spec, &mut faults);
     subnets::check(spec, &mut faults);
     if let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) {
         let problems = validate_extra(&version, &spec.kubeadm).err().map(|problems| problems.0).unwrap_or_default();
@@ -95,6 +98,19 @@ fn check_pool_kubelet(version: &KubernetesVersion, pool: &Pool, field: &str, fau
     json_patch::merge(&mut own.kubelet, &pool.kubelet);
     for problem in validate_extra(version, &own).err().into_iter().flat_map(|problems| problems.0) {
         faults.add(&format!("{field}.{}", problem.path), problem.reason);
+    }
+}
+
+/// Parses each expression once. Those beyond the limit are not parsed, because their number is an error already.
+fn check_gate_expressions(spec: &ClusterSpec, faults: &mut Faults) {
+    let mut seen = std::collections::BTreeSet::new();
+    for (pool_at, pool) in spec.pools.iter().enumerate() {
+        for (at, gate) in pool.health_gate.objects.iter().enumerate() {
+            if seen.len() < OBJECT_GATES_MAX && seen.insert(&gate.all) {
+                let field = format!("spec.pools[{pool_at}].healthGate.objects[{at}].all");
+                faults.check(&field, GateExpression::parse(&gate.all).map(drop));
+            }
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 //! The leader may read and patch Nodes, read CSRs, approve kubelet CSRs, and read kubeadm's
 //! ConfigMaps. It may list, evict and delete Pods to drain a node, and read Leases, EndpointSlices,
 //! Events, workloads, the namespace `kube-system` and its Pods' logs to check the health of the cluster and its add-ons.
+//! It may list the resources that the pools' health gates name.
 //! It may read `cluster-info` and revoke public access to it. In a cluster that
 //! Muster created, it may also delete kubeadm's two CSR auto-approval bindings.
 //!
@@ -12,9 +13,10 @@
 //! `kubeadm-certs`, tokens for this cluster's bootstrap groups, and tokens without usages. Before
 //! Kubernetes 1.30 there is no such policy, and the leader may write any Secret in `kube-system`.
 
-use std::str::FromStr;
+use std::{collections::BTreeSet, str::FromStr};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use muster_model::names::check_label;
 use serde_json::{Value, json};
 
 use super::certs_secret::NAME as CERTIFICATES;
@@ -115,11 +117,11 @@ impl Subject {
 
 /// Returns the RBAC objects that give Muster's leader access to a cluster, to be applied after
 /// `kubeadm init`. If `policies` is set, the result includes the admission policy that restricts
-/// the leader's writes to Secrets.
+/// the leader's writes to Secrets. `gated` is the result of [`muster_model::ClusterSpec::gated_resources`].
 ///
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
-pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> {
+pub fn objects(cluster: &str, policies: bool, gated: &BTreeSet<(String, String)>) -> Result<Vec<Value>, GroupError> {
     let policy_kinds = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];
     let join_objects = rights(cluster, true, CsrApproval::Auto)?;
     let join_names = join_objects.iter().filter_map(|object| object["metadata"]["name"].as_str());
@@ -137,7 +139,7 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
         ),
         named_rule("admissionregistration.k8s.io", &policy_kinds, &[POLICY], &["get"]),
     ];
-    objects_of(cluster, policies, &Subject::Group(GROUP.to_owned()), extra_rules)
+    objects_of(cluster, policies, &Subject::Group(GROUP.to_owned()), [extra_rules, gate_rules(gated)].concat())
 }
 
 /// Returns the RBAC objects that give Muster's leader access to an imported cluster. `subject` is
@@ -149,9 +151,21 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
 ///
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
-pub fn objects_for(cluster: &str, policies: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
+pub fn objects_for(
+    cluster: &str,
+    policies: bool,
+    subject: &Subject,
+    gated: &BTreeSet<(String, String)>,
+) -> Result<Vec<Value>, GroupError> {
     let extra_rules = vec![rule(RBAC, &["clusterrolebindings", "rolebindings", "roles"], &["get"])];
-    objects_of(cluster, policies, subject, extra_rules)
+    objects_of(cluster, policies, subject, [extra_rules, gate_rules(gated)].concat())
+}
+
+/// Returns the rules that let the leader list the `gated` resources. They apply to all namespaces, because that of a
+/// gate may not exist yet. A valid spec names no Secrets, but this must not depend on validation alone.
+fn gate_rules(gated: &BTreeSet<(String, String)>) -> Vec<Value> {
+    let readable = gated.iter().filter(|(plural, _)| plural != "secrets" && check_label(plural).is_ok());
+    readable.map(|(plural, group)| rule(group, &[plural.as_str()], &["list"])).collect()
 }
 
 /// Builds the objects for `subject`, with `extra_rules` added to its ClusterRole.
@@ -267,11 +281,23 @@ mod tests {
         let texts = |value: &Value| -> Vec<String> {
             value.as_array().into_iter().flatten().filter_map(|text| text.as_str().map(str::to_owned)).collect()
         };
-        let objects = objects("prod", true).unwrap();
+        let objects = objects("prod", true, &BTreeSet::new()).unwrap();
         let rules = objects.iter().flat_map(|object| object["rules"].as_array().cloned().unwrap_or_default());
         rules
             .map(|rule| (texts(&rule["resources"]).join(","), texts(&rule["verbs"]), texts(&rule["resourceNames"])))
             .collect()
+    }
+
+    #[test]
+    fn health_gate_adds_only_the_verb_list_on_its_resource_and_never_on_secrets() {
+        let rules = |gated: &[(&str, &str)]| {
+            let gated = gated.iter().map(|(plural, group)| ((*plural).to_owned(), (*group).to_owned())).collect();
+            let all = objects("prod", true, &gated).unwrap();
+            all.iter().find(|it| it["kind"] == "ClusterRole").unwrap()["rules"].as_array().unwrap().clone()
+        };
+        let added = json!({ "apiGroups": ["longhorn.io"], "resources": ["volumes"], "verbs": ["list"] });
+        let gated = [("volumes", "longhorn.io"), ("secrets", ""), ("*", "")];
+        assert_eq!(rules(&gated), [rules(&[]), vec![added]].concat());
     }
 
     #[test]
@@ -294,12 +320,15 @@ mod tests {
             ),
         ] {
             let subject: Subject = text.parse().unwrap();
-            let own = objects_for("prod", true, &subject).unwrap();
+            let own = objects_for("prod", true, &subject, &BTreeSet::new()).unwrap();
             assert_eq!(own[0]["spec"]["matchConditions"][0]["expression"], condition);
             let bindings: Vec<&Value> = own.iter().filter(|object| object["roleRef"].is_object()).collect();
             assert!(bindings.len() == 3 && bindings.iter().all(|binding| binding["subjects"][0] == subject.object()));
             assert!(own.iter().any(|object| object.to_string().contains("clusterrolebindings")));
-            assert_eq!(own[0]["spec"]["validations"], objects("prod", true).unwrap()[0]["spec"]["validations"]);
+            assert_eq!(
+                own[0]["spec"]["validations"],
+                objects("prod", true, &BTreeSet::new()).unwrap()[0]["spec"]["validations"]
+            );
         }
         for bad in [
             "",
@@ -319,7 +348,7 @@ mod tests {
 
     #[test]
     fn only_rbac_objects_are_generated_if_admission_policies_are_unsupported() {
-        let objects = objects("prod", false).unwrap();
+        let objects = objects("prod", false, &BTreeSet::new()).unwrap();
         assert!(objects.iter().all(|object| object["apiVersion"] == "rbac.authorization.k8s.io/v1"));
     }
 
@@ -329,7 +358,7 @@ mod tests {
         assert!(maps.iter().all(|(_, verbs, _)| verbs == &["get"]));
         let names: Vec<String> = maps.iter().map(|(_, _, names)| names.join(",")).collect();
         assert_eq!(names, ["kubelet-config,kube-proxy", "kubeadm-config", "cluster-info"]);
-        let objects = objects("prod", true).unwrap();
+        let objects = objects("prod", true, &BTreeSet::new()).unwrap();
         let roles = objects.iter().filter(|object| object["metadata"]["namespace"] == "kube-public");
         let kinds: Vec<_> = roles.map(|object| object["kind"].as_str().unwrap().to_owned()).collect();
         assert_eq!(kinds, ["Role", "RoleBinding"]);
@@ -339,7 +368,7 @@ mod tests {
     fn admission_policy_is_supported_only_on_kubernetes_1_30_and_later() {
         let is_possible = |version| supports_admission_policies(&KubernetesVersion::parse(version).unwrap());
         assert!(is_possible("v1.36.2") && is_possible("v1.30.0") && !is_possible("v1.29.4"));
-        let objects = objects("prod", true).unwrap();
+        let objects = objects("prod", true, &BTreeSet::new()).unwrap();
         assert_eq!(objects[0]["kind"], "ValidatingAdmissionPolicy");
         assert_eq!(objects[1]["spec"]["policyName"], objects[0]["metadata"]["name"]);
     }

@@ -17,6 +17,7 @@
 //!   `cross_field_validation` and `node_specific_flags` check for conflicting and node-specific values.
 //! - Existing clusters: `cluster_configuration` parses their stored configuration, and `import_compatibility`
 //!   checks whether they can be imported.
+//! - `gate_expression` checks and evaluates the CEL expressions of health gates.
 //! - `join_command` builds a plain `kubeadm join` command for machines without an agent.
 //! - `manifests` and `user_rbac` cover the other objects that Muster applies to a cluster.
 //!
@@ -44,6 +45,7 @@ pub mod cross_field_validation;
 pub mod discovery;
 pub mod endpoint;
 mod flags;
+pub mod gate_expression;
 pub mod group;
 pub mod import_compatibility;
 pub mod join_command;

@@ -132,6 +132,7 @@ fn has_work(state: &State, cluster: &Cluster, nodes: &[&Node], now_ms: u64) -> b
         || cluster.maintenance.cordon_check.is_some()
         || state.restore_key_check(cluster, now_ms).is_some()
         || state.awaits_power_cut(cluster)
+        || state.awaits_gated_power_cut(cluster)
         || steps::are_open(state, cluster)
         || nodes.iter().copied().any(of_node)
 }

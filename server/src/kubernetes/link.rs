@@ -160,6 +160,7 @@ impl Link<'_> {
                 Box::pin(addons::kubernetes::monitor(&client, server, id, &shared.nodes)),
                 Box::pin(settings::run(&client, server, id)),
                 Box::pin(maintenance::kubernetes::reconcile(&client, server, id, &shared.nodes)),
+                Box::pin(maintenance::kubernetes::object_gates::reconcile(&client, server, id)),
                 Box::pin(maintenance::kubernetes::publish::reconcile(&client, server, id)),
                 Box::pin(maintenance::kubernetes::probe::reconcile(&client, server, id)),
                 Box::pin(etcd_data::monitor(shared, &access, &client, &mut self.highest_revision)),
@@ -180,13 +181,14 @@ impl Link<'_> {
             let mut running = FuturesUnordered::from_iter(controllers);
             running.next().await.unwrap_or(Err(LinkError::Renewal))
         };
-        let has_policies = |_: &State, cluster: &Cluster| rbac_install::has_policies(cluster);
+        let rights = (rbac_install::has_policies(&cluster), cluster.spec.gated_resources());
+        let wanted_rights = |_: &State, it: &Cluster| (rbac_install::has_policies(it), it.spec.gated_resources());
         tokio::select! {
             outcome = work => return outcome,
             () = sleep(RENEW_AFTER) => {}
             () = changed(shared, inputs, access::inputs) => {}
             () = changed(shared, Some(cluster.restored_etcd()), |_, it| it.restored_etcd()) => {}
-            () = changed(shared, Some(rbac_install::has_policies(&cluster)), has_policies) => self.needs_rights = true,
+            () = changed(shared, Some(rights), wanted_rights) => self.needs_rights = true,
         }
         Err(LinkError::Renewal)
     }

@@ -45,7 +45,7 @@ fn wanted(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
 /// Returns the objects that Muster installs with the CA key: those of its own client, of the bootstrap
 /// tokens, of the API servers that it adds, and of the agents.
 fn all_objects(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
-    let own = controller_rbac::objects(&cluster.spec.name, has_policies(cluster));
+    let own = controller_rbac::objects(&cluster.spec.name, has_policies(cluster), &cluster.spec.gated_resources());
     let own = own.map_err(|err| LinkError::failing(err.to_string()))?;
     Ok([own, wanted(cluster)?, vec![rbac::kubelet_client_binding()], rbac::kubelet_configuration_access().into()]
         .concat())

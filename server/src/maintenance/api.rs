@@ -117,6 +117,7 @@ pub(crate) fn parse_options(options: Option<WireOptions>) -> Result<RolloutOptio
     let drain = super::wire::parse_drain_options(drain)?;
     Ok(RolloutOptions {
         ignores_window: now,
+        skips_object_gates: now,
         no_snapshot,
         overwrite_drift,
         allow_unknown_version,

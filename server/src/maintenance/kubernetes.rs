@@ -7,6 +7,7 @@ mod dns;
 pub(crate) mod drain;
 pub mod encryption;
 pub(crate) mod gates;
+pub(crate) mod object_gates;
 pub(crate) mod plan;
 pub(crate) mod pod;
 pub(crate) mod preflight;

@@ -303,7 +303,8 @@ impl<'a> Inputs<'a> {
         let mut kubelets = Vec::from_iter(planes.map(|_| "control planes one at a time".to_owned()));
         for pool in self.worker_pools() {
             let Some(others) = count(self.of_pool(pool).filter(lacks).count()).checked_sub(1) else { continue };
-            let budget = pool.budget(count(self.of_pool(pool).count()));
+            let takes_turns = pool.health_gate.has_objects() && !self.request.options.skips_object_gates;
+            let budget = if takes_turns { 1 } else { pool.budget(count(self.of_pool(pool).count())) };
             let then = if others == 0 { String::new() } else { format!(", then {others} more, {budget} at a time") };
             kubelets.push(format!("pool {} (1 machine{then})", pool.name));
         }

@@ -17,6 +17,7 @@ use muster_proto::{Fix, fix};
 use muster_state::{
     PauseReason, State,
     disruption::{Override, PoolUsage, Rule},
+    maintenance::object_gates::ObjectVerdict,
     maintenance::record::Publication,
     maintenance::record::{Purpose, Rollout, StageEntry, Step},
     message::msg,
@@ -71,7 +72,8 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         ..ClusterMaintenance::default()
     };
     if let Some(maintenance_plan) = &maintenance_plan {
-        let (formatter, waits) = (WaitFormatter { state, cluster, maintenance_plan }, &maintenance_plan.plan.waits);
+        let (formatter, waits) =
+            (WaitFormatter { state, cluster, maintenance_plan, now_ms }, &maintenance_plan.plan.waits);
         let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.to_string());
         // Omit control planes that only wait for each other, which is expected.
         let is_plane_busy = machines.iter().any(|it| it.is_control_plane() && it.is_in_cycle());
@@ -80,6 +82,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         let descriptions =
             waits.iter().filter(is_relevant).take(LISTED_WAITS_MAX).map(|wait| formatter.describe(*wait));
         rendered.waits = problem.into_iter().chain(descriptions).collect();
+        rendered.closed_gates = closed_gates(state, cluster, waits, now_ms);
         rendered.moved = maintenance_plan.expects_progress().then_some(record.moved_ms).and_then(timestamp);
         rendered.cordons = cordons(maintenance_plan, &Holders::new(state, cluster, maintenance_plan, now_ms));
         if let Some(wait) = maintenance_plan.blocking_wait(cluster) {
@@ -108,6 +111,17 @@ fn cordons(planned: &MaintenancePlan<'_>, holders: &Holders<'_>) -> Vec<Cordon> 
         })
     };
     planned.nodes.iter().enumerate().filter_map(render).take(LISTED_CORDONS_MAX).collect()
+}
+
+/// Describes the gates that work waits for because an object fails them, or because they cannot be read.
+fn closed_gates(state: &State, cluster: &Cluster, waits: &[Wait], now_ms: u64) -> Vec<String> {
+    let describe = |wait: &Wait| {
+        let Wait::Objects(at) = wait else { return None };
+        let pool = cluster.spec.pools.get(*at)?;
+        let ObjectVerdict::Fails(_) = cluster.object_verdict(&pool.name)? else { return None };
+        Some(state.why_objects_wait(cluster, pool, now_ms)?.to_string())
+    };
+    waits.iter().filter_map(describe).collect()
 }
 
 fn failed_patches(state: &State, cluster: &Cluster) -> Vec<FailedPatch> {
@@ -260,11 +274,12 @@ struct WaitFormatter<'a> {
     state: &'a State,
     cluster: &'a Cluster,
     maintenance_plan: &'a MaintenancePlan<'a>,
+    now_ms: u64,
 }
 
 impl WaitFormatter<'_> {
     fn describe(&self, wait: Wait) -> String {
-        let Self { state, cluster, maintenance_plan } = *self;
+        let Self { state, cluster, maintenance_plan, .. } = *self;
         let (name, pool) = (&cluster.spec.name, |at: usize| &cluster.spec.pools[at].name);
         match wait {
             Wait::Deadlock => self.deadlock(),
@@ -298,6 +313,7 @@ impl WaitFormatter<'_> {
             Wait::LastNode(at) => self.violation(at, &[Rule::LastNode], "the last nodes of pools"),
             Wait::Budget(at) | Wait::LeftBehind(at) => self.budget(at),
             Wait::Domain(at) => self.violation(at, &[Rule::Domain], "domains"),
+            Wait::Objects(at) => self.object_gate(at),
             Wait::Canary(at) => format!("pool {} waits until its first machine is updated", pool(at)),
             Wait::Paused => match cluster.safety_pause() {
                 Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
@@ -432,6 +448,15 @@ impl WaitFormatter<'_> {
 
     fn cluster_gate(&self, why: &str) -> String {
         self.through_link(&format!("waiting for the cluster's health gate: {why}"))
+    }
+
+    /// Describes the gates on objects of the pool at index `at`.
+    fn object_gate(&self, at: usize) -> String {
+        let pool = &self.cluster.spec.pools[at];
+        match self.state.why_objects_wait(self.cluster, pool, self.now_ms) {
+            Some(why) => self.through_link(&why.to_string()),
+            None => format!("pool {} waits for a node whose maintenance is about to begin", pool.name),
+        }
     }
 
     fn addon_wait(&self) -> &str {

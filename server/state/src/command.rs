@@ -96,6 +96,7 @@ pub use crate::maintenance::commands::maintain_nodes::NodeAction;
 pub use crate::maintenance::commands::probe::RecordProbe;
 pub use crate::maintenance::commands::record_automatic_plan::RecordAutomaticPlan;
 pub use crate::maintenance::commands::record_key_check::{KeyCheck, RecordKeyCheck};
+pub use crate::maintenance::commands::record_objects::RecordObjects;
 pub use crate::maintenance::commands::start_rollout::StartRollout;
 pub use crate::nodes::commands::LockNode;
 pub use crate::nodes::commands::ObserveNodes;
@@ -397,6 +398,7 @@ commands! {
     RecordConfigMapDrift: Changes, NoGrant -> (),
     RecordInspection: Changes, NoGrant -> (),
     RecordKeyCheck: Changes, NoGrant -> (),
+    RecordObjects: Changes, NoGrant -> (),
     RecordAutomaticPlan: Changes, NoGrant -> (),
     ReleaseClusterCertificate: Changes, GrantsUnlisted -> (),
     DeleteCluster: Spares, NoGrant -> (),

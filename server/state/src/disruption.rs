@@ -11,6 +11,7 @@ mod batches;
 mod budget;
 pub mod control_planes;
 pub(crate) mod messages;
+mod objects;
 
 use std::fmt;
 
@@ -65,6 +66,9 @@ pub enum Rule {
     LastNode,
     /// No node of another maintenance domain is in maintenance.
     Domain,
+    /// The gates of the node's pool on the cluster's objects have held for their settling time, and no node of a pool
+    /// with such gates has been in maintenance meanwhile.
+    Objects,
     /// No control plane is restarting, rebooting or joining etcd. Applies only to control planes.
     Exclusion,
     /// All other control planes and etcd members are healthy. Applies only to control planes.
@@ -83,6 +87,8 @@ pub enum Override {
     Requested,
     /// A user has requested the work with `--now`, or with a command that always starts immediately.
     Now,
+    /// A user has started the rollout with `--now`, which skips the gates on the cluster's objects.
+    Ungated,
     /// The node was already taken out of service for this work.
     Started,
     /// The node's certificates are due for renewal.
@@ -151,7 +157,7 @@ impl Rule {
         match self {
             Self::Restore | Self::DataChanged | Self::Pause | Self::Window => Disruption::VARIANTS,
             Self::Concurrency | Self::Domain => &[Evict, ConfigureHost, RestartKubelet, PowerOff],
-            Self::Budget | Self::LastNode => &[Evict, PowerOff],
+            Self::Budget | Self::LastNode | Self::Objects => &[Evict, PowerOff],
             Self::Exclusion => &[ConfigureHost, RestartKubelet, RestartControlPlane, ChangeEtcdMembership, PowerOff],
             Self::Quorum | Self::Drains => &[RestartKubelet, RestartControlPlane, PowerOff],
             Self::EtcdMember => &[Wipe],
@@ -162,7 +168,7 @@ impl Rule {
     pub const fn overrides(self) -> &'static [Override] {
         use Override::{
             Down, Expired, Expiring, Forced, Install, Join, NotReady, Now, Recovery, Repair, Requested, Restore,
-            Started,
+            Started, Ungated,
         };
         match self {
             Self::Restore => &[Down, Install, Restore],
@@ -171,6 +177,7 @@ impl Rule {
             Self::Window => &[Requested, Now, Started, Expiring, Expired, Repair, Join, Install, Restore],
             Self::Concurrency => &[Now, Started, NotReady, Down, Restore],
             Self::Budget | Self::LastNode | Self::Domain => &[Now, Started, Repair, NotReady, Down, Restore],
+            Self::Objects => &[Now, Ungated, Started, Repair, NotReady, Down, Restore],
             Self::Exclusion => &[Down, Restore],
             Self::EtcdMember => &[Restore],
             Self::Quorum => &[Expired, Forced, Repair, Down, Restore],
@@ -282,7 +289,9 @@ impl State {
         // A power cut needs no API, so without one it is judged by what the agents show.
         let needs_node_list = !node.is_control_plane() && (disruption == Disruption::Evict || cluster.is_connected());
         let is_usage_unknown = needs_node_list && !cluster.maintenance.has_fresh_sync(now_ms);
-        rules(disruption, &overrides).find_map(|rule| {
+        // A power cut is checked again until the BMC has acted, and has closed the gate itself by then.
+        let repeats_cut = disruption == Disruption::PowerOff && cluster.is_cutting_power_of(node);
+        rules(disruption, &overrides).filter(|rule| !(repeats_cut && *rule == Rule::Objects)).find_map(|rule| {
             let unknown = || (rule == Rule::Budget && is_usage_unknown).then(msg::unavailable_nodes_unknown);
             // A drain begins only after the node's last maintenance has ended, but a power cut does not wait for that.
             let is_power_cut = rule == Rule::Budget && disruption == Disruption::PowerOff;
@@ -309,6 +318,7 @@ impl State {
             Rule::Concurrency | Rule::Budget => self.budget_violation(rule, cluster, node?),
             Rule::LastNode => self.other_empty_pool(cluster, node?),
             Rule::Domain => self.other_busy_domain(cluster, node?),
+            Rule::Objects => self.closed_object_gate(cluster, node?, now_ms),
             Rule::Exclusion | Rule::Quorum | Rule::Drains if node.is_some_and(|it| !it.is_control_plane()) => None,
             Rule::Exclusion => self.busy_control_plane(cluster, node, now_ms),
             Rule::Quorum => self.unhealthy_peer(cluster, node?, now_ms),

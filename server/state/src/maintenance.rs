@@ -14,6 +14,7 @@ mod gates;
 pub mod history;
 pub(crate) mod messages;
 mod needs;
+pub mod object_gates;
 pub(crate) mod patch;
 pub mod policy;
 pub mod probe;

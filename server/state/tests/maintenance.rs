@@ -11,6 +11,7 @@ mod histories;
 pub(crate) mod keys;
 mod kubelet_restarts;
 mod moves;
+mod object_gates;
 mod operations;
 mod patches;
 mod probe;

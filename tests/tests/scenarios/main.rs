@@ -68,6 +68,7 @@ mod single_sign_on;
 mod single_use;
 mod snapshots;
 mod stock_clients;
+mod storage_gates;
 mod two_years;
 mod upgrade;
 mod users;

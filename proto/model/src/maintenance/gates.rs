@@ -4,12 +4,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{label_selector::LabelSelector, seconds::Seconds};
+use super::{label_selector::LabelSelector, object_gate::ObjectGate, seconds::Seconds};
 use crate::{check::Faults, is_default, names::check_label};
 
 /// The maximum number of Pod selectors in a pool's health gate. Each selector costs one API request
 /// every time the gate is checked.
 const SELECTORS_MAX: usize = 16;
+/// The default settling time. It exceeds the 60 seconds between two of Rook's checks of Ceph.
+const DEFAULT_SETTLE: Seconds = Seconds(90);
 
 /// The namespace of probe Pods, which test whether a node can start a new Pod.
 pub const PROBE_NAMESPACE: &str = "kube-system";
@@ -44,15 +46,39 @@ pub struct HealthGate {
     /// Whether the pool's first updated node must start a new Pod, whose network works. The default is true.
     #[serde(skip_serializing_if = "is_default")]
     pub probe: Option<bool>,
+    /// The conditions on the cluster's objects that must hold before each node is taken down.
+    #[serde(skip_serializing_if = "is_default")]
+    pub objects: Vec<ObjectGate>,
+    /// How long `objects` must hold without interruption. The default is 90s.
+    #[serde(skip_serializing_if = "is_default")]
+    pub settle: Option<Seconds>,
 }
 
 impl HealthGate {
+    /// Checks whether there are conditions on the cluster's objects.
+    #[must_use]
+    pub const fn has_objects(&self) -> bool {
+        !self.objects.is_empty()
+    }
+
+    /// Returns how long those conditions must hold.
+    #[must_use]
+    pub fn settling_time(&self) -> Seconds {
+        self.settle.unwrap_or(DEFAULT_SETTLE)
+    }
+
     pub(super) fn check(&self, field: &str, faults: &mut Faults) {
         if self.pods.len() > SELECTORS_MAX {
             faults.add(&format!("{field}.pods"), format!("has more than {SELECTORS_MAX} entries"));
         }
         for (at, pods) in self.pods.iter().enumerate() {
             faults.check(&format!("{field}.pods[{at}].namespace"), check_label(&pods.namespace));
+        }
+        for (at, gate) in self.objects.iter().enumerate() {
+            gate.check(&format!("{field}.objects[{at}]"), faults);
+        }
+        if self.settle.is_some() && !self.has_objects() {
+            faults.add(&format!("{field}.settle"), "applies only to objects: add them, or use delay");
         }
     }
 }

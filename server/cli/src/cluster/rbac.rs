@@ -35,7 +35,8 @@ fn manifests(cluster: &Cluster, link: Option<&Subject>) -> Result<String, Failur
                  own Secrets";
             return Err(Failure::new(Exit::Invalid, problem));
         }
-        items.extend(controller_rbac::objects_for(&spec.name, true, subject).map_err(invalid)?);
+        items
+            .extend(controller_rbac::objects_for(&spec.name, true, subject, &spec.gated_resources()).map_err(invalid)?);
     }
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
     Ok(format!("{list:#}"))

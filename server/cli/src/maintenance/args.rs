@@ -94,7 +94,8 @@ pub struct RolloutArgs {
     /// By default, each machine uses its own package repositories and image registry.
     #[arg(long, value_name = "FILE")]
     pub files: Option<PathBuf>,
-    /// Roll out even outside the cluster's maintenance window
+    /// Roll out even outside the cluster's maintenance window, and skip the health gates on its
+    /// objects
     #[arg(long)]
     pub now: bool,
     /// Skip the etcd snapshot before the control plane changes; an upgrade then cannot be undone
@@ -282,8 +283,8 @@ pub struct StartArgs {
     /// The nodes, selected by name, label or pool.
     #[command(flatten)]
     pub which: MaintainedNodes,
-    /// Start even if the pool's maxUnavailable is reached, the cluster is paused or other nodes
-    /// have failed
+    /// Start even if the pool's maxUnavailable is reached, the cluster is paused, other nodes
+    /// have failed or a health gate on the cluster's objects is closed
     #[arg(long)]
     pub now: bool,
 }

@@ -96,6 +96,9 @@ pub(super) fn view_of(state: &State, cluster: &Cluster, nodes: &[&Node], now_ms:
         nodes: machines,
         canaries: steps.canaries,
         dns: dns::view(state, cluster, now_ms),
+        gated_pools: (0..cluster.spec.pools.len())
+            .filter(|at| cluster.spec.pools[*at].health_gate.has_objects())
+            .collect(),
     }
 }
 
@@ -165,7 +168,7 @@ fn node_view(state: &State, cluster: &Cluster, node: &Node, needs: JobKinds, now
         agent: Agent::of(node),
         availability: cluster.availability(node),
         readiness: state.readiness(cluster, node),
-        violations: violations(state, &[Rule::Exclusion, Rule::Quorum], cluster, Some(node), now_ms),
+        violations: violations(state, &[Rule::Objects, Rule::Exclusion, Rule::Quorum], cluster, Some(node), now_ms),
         // A failed job may be the cause of a condition that names no node, and its retry the repair.
         health: if node.is_control_plane() && is_held_back(false) && !node.has_failed_restart() {
             Health::BlocksAll

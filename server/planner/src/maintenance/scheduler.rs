@@ -98,6 +98,8 @@ struct Scheduler<'a> {
     has_failure: bool,
     /// Whether a control plane is in a cycle that will finish without user action.
     has_control_plane_cycle: bool,
+    /// Whether the moves so far start a cycle in a pool with gates on objects, which closes those gates.
+    starts_gated_cycle: bool,
     /// For each machine, by index: whether this plan already has a move for it.
     moved: Vec<bool>,
 }
@@ -154,6 +156,7 @@ impl<'a> Scheduler<'a> {
             kubelet_restarts: BTreeSet::new(),
             has_failure: false,
             has_control_plane_cycle: view.nodes.iter().any(|it| it.is_control_plane() && it.is_in_cycle()),
+            starts_gated_cycle: false,
             moved: vec![false; view.nodes.len()],
         }
     }
@@ -190,6 +193,7 @@ impl<'a> Scheduler<'a> {
                 self.pools[machine.pool].usage.is_last(machine.availability)
                     && self.pools.iter().any(|pool| pool.usage.is_emptied())
             }
+            (Rule::Objects, _) => self.starts_gated_cycle && view.gated_pools.contains(&machine.pool),
             (Rule::Budget, true) => self.has_control_plane_cycle,
             (Rule::Exclusion, true) => self.restart == Restart::Planned,
             (Rule::Drains, true) => {
@@ -213,6 +217,7 @@ impl<'a> Scheduler<'a> {
             Rule::Concurrency | Rule::Budget | Rule::Exclusion | Rule::Quorum => Wait::ControlPlanes(at),
             Rule::LastNode => Wait::LastNode(at),
             Rule::Domain => Wait::Domain(at),
+            Rule::Objects => Wait::Objects(machine.pool),
             Rule::EtcdMember => Wait::Removal(at),
             Rule::Drains => Wait::Drains(at),
         });
@@ -488,7 +493,11 @@ impl<'a> Scheduler<'a> {
         }
         let needs_sync = !machine.is_control_plane() && !self.view.has_fresh_sync && !is_urgent;
         self.plan.sync |= needs_sync;
-        if let Some(rule) = self.violation(at, Disruption::Evict, overrides) {
+        let violation = self.violation(at, Disruption::Evict, overrides);
+        let is_gated = self.view.gated_pools.contains(&machine.pool);
+        // An open gate is read too, so that it stays open while the machine waits for something else.
+        self.plan.reads_objects |= is_gated && violation.is_none_or(|rule| rule == Rule::Objects);
+        if let Some(rule) = violation {
             self.wait_for(rule, at);
         } else if needs_sync {
             self.wait(Wait::Sync);
@@ -496,6 +505,7 @@ impl<'a> Scheduler<'a> {
             self.wait(wait);
         } else if is_urgent || self.passes_gate(purpose, machine.exemption) {
             self.has_control_plane_cycle |= machine.is_control_plane();
+            self.starts_gated_cycle |= is_gated;
             self.pools[machine.pool].usage.drain(machine.availability);
             self.busy_domains.insert(machine.domain);
             if let Some(member) = machine.canary(purpose) {

@@ -51,6 +51,10 @@ pub(super) fn time_requests(state: &State, cluster: &Cluster, plan: &mut Plan, n
     let has_due_node = state.active_nodes_of(&cluster.id).any(|node| awaits_sync(state, cluster, node, now_ms));
     let needs_node_list = has_due_node || state.awaits_power_cut(cluster) || record.cordon_check.is_some();
     plan.sync |= needs_node_list && NewWork::NodeSync.may_start(cluster, None);
+    if cluster.has_object_gates() {
+        let is_wanted = plan.reads_objects || state.awaits_gated_power_cut(cluster);
+        plan.reads_objects = is_wanted && state.disrupted_gated_node(cluster).is_none();
+    }
 
     let may_ask = now_ms >= retry_at_ms(record);
     let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));

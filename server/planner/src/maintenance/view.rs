@@ -1,6 +1,8 @@
 //! The planner's input and output types. Machines are identified by their index in
 //! [`View::nodes`], and pools by their index in [`View::pools`].
 
+use std::collections::BTreeSet;
+
 use muster_model::JobKinds;
 use muster_state::{
     Message,
@@ -41,6 +43,8 @@ pub struct View {
     pub canaries: Canaries,
     /// What is known about the DNS replicas.
     pub dns: DnsView,
+    /// The pools that have gates on the cluster's objects.
+    pub gated_pools: BTreeSet<usize>,
 }
 
 /// What is known about the DNS replicas, for the jobs that restart a kubelet without a drain.
@@ -131,7 +135,7 @@ pub struct NodeView {
     pub availability: Availability,
     /// Whether the machine is known not to work.
     pub readiness: Readiness,
-    /// The rules about the other control planes, and about absent nodes, that do not hold for this machine.
+    /// The rules about the other control planes, absent nodes and objects that do not hold for this machine.
     pub violations: Vec<Rule>,
     /// What the cluster's conditions allow on this machine.
     pub health: Health,
@@ -352,6 +356,8 @@ pub enum Wait {
     Addons,
     /// A kubelet restarts only once the DNS replicas are known to be spread.
     Dns,
+    /// The pool's gates on the cluster's objects are closed.
+    Objects(usize),
     /// The cluster's only control-plane node must wait until the kubelets of all workers are
     /// updated.
     Workers(usize),
@@ -401,6 +407,8 @@ pub struct Plan {
     pub sync: bool,
     /// Whether the leader must inspect the cluster and its etcd.
     pub inspection: bool,
+    /// Whether the leader must read the gates on the cluster's objects.
+    pub reads_objects: bool,
     /// The control plane whose change of encryption keys the leader must check.
     pub key_check: Option<usize>,
 }

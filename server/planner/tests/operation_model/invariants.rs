@@ -41,6 +41,8 @@ pub(super) enum Invariant {
     Reason,
     /// No node's maintenance begins while a node of another rack is in maintenance.
     Domain,
+    /// With a gate on the storage, no running worker is drained while the replica on another is degraded.
+    Replicas,
     /// Only one control plane at a time is stopped, or joins etcd.
     Exclusion,
     /// etcd never loses its quorum through Muster, unless it has too few members to restart any.
@@ -175,6 +177,7 @@ fn waived_by(request: Option<Urgency>) -> &'static [Invariant] {
             Invariant::Budget,
             Invariant::LastNode,
             Invariant::Domain,
+            Invariant::Replicas,
         ],
     }
 }
@@ -333,6 +336,8 @@ impl Model {
             (Invariant::Budget, fits),
             self.check_last_node(at),
             self.check_domain(at),
+            // A node that stays cordoned has lost its replica already.
+            if was_held { (Invariant::Replicas, true) } else { self.check_replicas(at, purpose) },
         ];
         // The other control planes cannot end their maintenance while a failed member stays in etcd.
         let is_repair = purpose == Purpose::Reboot || (purpose == Purpose::Remove && machine.is_control_plane);

@@ -253,6 +253,9 @@ impl Model {
         if plan.sync {
             self.drain();
         }
+        if plan.reads_objects {
+            self.read_objects();
+        }
         if plan.inspection {
             self.inspect();
         }
@@ -298,7 +301,8 @@ impl Model {
             || (machine.faults.contains(&Fault::NeedsNextNode) && lacks_replica);
         if machine.evicted < PODS && !is_protected {
             (machine.evicted, machine.evicted_ms) = (machine.evicted + 1, self.world.now_ms);
+            self.degrade_replica(at);
         }
-        PodsLeft { node: name.to_owned(), pods: PODS - machine.evicted, ..PodsLeft::default() }
+        PodsLeft { node: name.to_owned(), pods: PODS - self.machines[at].evicted, ..PodsLeft::default() }
     }
 }

@@ -22,6 +22,7 @@ mod recovery;
 mod restore;
 mod rules;
 mod stopped;
+mod storage;
 mod user;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +47,7 @@ use self::ca_rotation::Trust;
 use self::cluster::{Certificates, ClusterFile, Data, Disk, Fault, Machine};
 use self::invariants::{Invariant, Memory, Urgency};
 use self::leader::Batches;
+use self::storage::Storage;
 use self::user::{Delivery, Edit, Op, operations};
 
 const VERSION: &str = "v1.36.2";
@@ -76,6 +78,7 @@ struct Model {
     sealer: Arc<Sealer>,
     machines: Vec<Machine>,
     data: Data,
+    storage: Storage,
     /// etcd's data and the disk of the machine that took each snapshot, by snapshot ID.
     snapshots: BTreeMap<String, (Data, Disk)>,
     /// Every file that the user has applied, oldest first.
@@ -108,6 +111,7 @@ impl Model {
             world,
             sealer: Arc::new(Sealer::new("fleet", [DataKey::generate(1).unwrap()]).unwrap()),
             data: Data::default(),
+            storage: Storage::default(),
             snapshots: BTreeMap::new(),
             files: Vec::new(),
             accepted: ClusterFile::default(),
@@ -240,7 +244,8 @@ impl Model {
             self.tick();
             visit(self);
             let is_quiet = before == (self.world.state.last_event, self.world.state.last_job)
-                && self.machines.iter().all(|it| it.booting == 0);
+                && self.machines.iter().all(|it| it.booting == 0)
+                && !self.storage.is_rebuilding(self.world.now_ms);
             idle = if is_quiet { idle + 1 } else { 0 };
             if idle == 8 {
                 return;

@@ -31,6 +31,7 @@ fn case(rule: Rule) -> (Invariant, Vec<Op>) {
             (Invariant::LastNode, [&one_in_each[..], &[reboot(WORKER), reboot(WORKER + 2)]].concat())
         }
         Rule::Domain => (Invariant::Domain, vec![Op::RelaxLimits, Op::SetDomains, reboot(WORKER), reboot(WORKER + 1)]),
+        Rule::Objects => (Invariant::Replicas, vec![Op::SetGate, reboot(WORKER), reboot(WORKER + 1)]),
         Rule::Exclusion => (Invariant::Exclusion, vec![Op::Age(None, Certificates::Expired)]),
         Rule::Quorum => (Invariant::Quorum, vec![Op::Inject(0, Fault::PoweredOff), renew]),
         Rule::EtcdMember => (Invariant::EtcdMember, vec![Op::NetworkBoot(0), Op::Wipe(0)]),

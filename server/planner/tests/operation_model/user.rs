@@ -122,6 +122,8 @@ pub(super) enum Op {
     RelaxLimits,
     /// Labels the machines with their [`RACKS`], and makes that label the `maintenanceDomain`.
     SetDomains,
+    /// Gives the pools of workers a gate on the objects of a storage system.
+    SetGate,
     /// Applies a file that lists a worker in [`OTHER_POOL`].
     Move(usize),
     Snapshot,
@@ -214,7 +216,12 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
     ];
     let of_nodes =
         [control_plane, worker].into_iter().flat_map(|at| of_node(at).into_iter().chain(power_operations(at)));
-    of_nodes.chain(others).chain(failures_and_repairs(worker)).chain(rotations()).collect()
+    of_nodes
+        .chain(others)
+        .chain(failures_and_repairs(worker))
+        .chain(gated_operations(worker))
+        .chain(rotations())
+        .collect()
 }
 
 /// Returns the operations that use the BMC of machine `at`.
@@ -229,6 +236,14 @@ fn power_operations(at: usize) -> [Vec<Op>; 8] {
         vec![Op::PowerAll(at, PowerAction::Reinstall, Normal)],
         vec![Op::PowerAll(at, PowerAction::Off, Normal)],
         vec![Op::DelayObservations, Op::PowerAll(at, PowerAction::Cycle, Normal)],
+    ]
+}
+
+/// Returns the operations that wait for a gate on the cluster's objects.
+fn gated_operations(worker: usize) -> [Vec<Op>; 2] {
+    [
+        vec![Op::SetGate, Op::RelaxLimits, Op::Apply(Edit::Kubelet)],
+        vec![Op::SetGate, Op::Patch(worker, Urgency::Normal)],
     ]
 }
 
@@ -314,6 +329,7 @@ impl Model {
             Op::CloseWindow | Op::OpenWindow => self.memory.is_window_closed = matches!(op, Op::CloseWindow),
             Op::RelaxLimits => self.memory.budget = 2,
             Op::SetDomains => self.memory.has_domains = true,
+            Op::SetGate => self.storage.has_gate = true,
             Op::Move(at) => self.move_worker(at),
             Op::Snapshot => self.snapshot(),
             Op::RestoreCluster(age) => {
@@ -364,6 +380,7 @@ impl Model {
         spec.maintenance_domain = if memory.has_domains { "rack".to_owned() } else { String::new() };
         spec.pools.iter_mut().for_each(|pool| pool.install.os_image = OS_IMAGE.into());
         spec.pools.iter_mut().for_each(|pool| pool.os_updates = memory.os_updates);
+        spec.pools[1..].iter_mut().for_each(|pool| pool.health_gate = self.storage.health_gate());
         spec.pools[1].max_unavailable = memory.budget.into();
         spec.pools[1].max_failed = u32::from(memory.budget > 1);
     }
@@ -456,6 +473,7 @@ impl Model {
         let mut request = StartRollout::automatic(self.cluster());
         request.releases = versions.iter().map(|it| Release { version: (*it).into(), files: Vec::new() }).collect();
         request.options.ignores_window = urgency == Urgency::Now;
+        request.options.skips_object_gates = urgency == Urgency::Now;
         if let Ok(Some(rollout)) = self.plan_rollout(request, self.cluster().clone(), &[]) {
             self.request(rollout, |memory| memory.rollout_ignores_window |= urgency == Urgency::Now);
         }

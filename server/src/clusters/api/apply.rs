@@ -24,7 +24,7 @@ use crate::store::ProposeError;
 use crate::{
     addons::{self, api::Plan as AddonPlan, wire::Submitted},
     context::{OperationError, Server},
-    maintenance::{cluster_version, encryption::Contents, generations},
+    maintenance::{cluster_version, encryption::Contents, generations, kubernetes::object_gates::closed_gates},
 };
 
 /// The effect of applying a spec, or the predicted effect in a dry run.
@@ -230,6 +230,10 @@ async fn update(
         Box::pin(rollout::plan(server, &mut command, start, &next.removed_keys, (dry_run, is_preview))).await?
     };
     let starts = plan.as_ref().filter(|plan| !plan.unchanged);
+    // The plan of a disruptive rollout has evaluated them already.
+    if cluster.initialised && !is_preview && !starts.is_some_and(|plan| plan.disruptive) {
+        notes.extend(Box::pin(new_gate_warnings(server, cluster, &command.spec)).await);
+    }
     let changes = rollout::changes(&joined, cluster, &command.spec, &next.changed_files, starts);
     let is_unchanged = changes.is_empty() && starts.is_none() && !has_generation;
     let outcome = if is_unchanged { Outcome::Unchanged } else { Outcome::Configured };
@@ -257,6 +261,14 @@ async fn update(
         server.store.propose_for(request, *command).await?;
     }
     Ok(applied)
+}
+
+/// Evaluates the gates on objects if `spec` has a new one, and returns a note for each pool that they hold back.
+async fn new_gate_warnings(server: &Server, cluster: &Cluster, spec: &ClusterSpec) -> Vec<String> {
+    if cluster.spec.object_gates().is_superset(&spec.object_gates()) {
+        return Vec::new();
+    }
+    closed_gates(server, cluster, spec).await.iter().map(|warning| format!("warning: {warning}")).collect()
 }
 
 /// Returns the warnings about the spec's values, formatted as notes.

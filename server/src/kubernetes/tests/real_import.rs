@@ -39,7 +39,7 @@ fn limited(lab: &Lab) -> String {
         "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": "muster", "namespace": "kube-system" },
     }));
     let account = "serviceaccount:kube-system:muster".parse().unwrap();
-    for object in controller_rbac::objects_for("prod", true, &account).unwrap() {
+    for object in controller_rbac::objects_for("prod", true, &account, &Default::default()).unwrap() {
         lab.apply(&object);
     }
     let args = ["-n", "kube-system", "create", "token", "muster", "-o", "json"];

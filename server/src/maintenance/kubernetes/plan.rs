@@ -13,7 +13,7 @@ use muster_state::{
     record::Cluster,
 };
 
-use super::{encryption::check_unused, preflight::check_upgrade};
+use super::{encryption::check_unused, object_gates::closed_gates, preflight::check_upgrade};
 use crate::{
     context::Server,
     kubernetes::error::LinkError,
@@ -69,6 +69,10 @@ pub(crate) async fn inspect_and_plan(
         }
         plan.blockers.extend(downloads.blockers);
         plan.warnings.extend(downloads.warnings);
+        let closed = Box::pin(closed_gates(server, &cluster, &cluster.spec)).await;
+        let effect =
+            if request.options.skips_object_gates { "--now skips it" } else { "the pool's drains wait for it" };
+        plan.warnings.extend(closed.into_iter().map(|what| Problem::of(Kind::Delayed, what).because(effect)));
     }
     // The rollout scans again before each removal. This scan only refuses it early.
     if let KeyCheck::Refused(why) | KeyCheck::Unknown(why) =

@@ -180,6 +180,7 @@ impl Action {
             | Command::RecordConfigMapDrift(_)
             | Command::RecordInspection(_)
             | Command::RecordKeyCheck(_)
+            | Command::RecordObjects(_)
             | Command::RecordAutomaticPlan(_)
             | Command::BeginSnapshot(_)
             | Command::RecordSnapshot(_)

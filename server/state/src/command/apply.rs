@@ -88,6 +88,7 @@ impl State {
         if !self.changes.is_empty() {
             self.track_drain_suspensions();
             self.track_stopwatches();
+            self.discard_outdated_readings();
             self.settle_operations(request, last_operation);
             if let Some(granting) = granting {
                 self.record_grants(granting);
@@ -125,6 +126,7 @@ impl State {
         let reply = command.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
         self.track_drain_suspensions();
         self.track_stopwatches();
+        self.discard_outdated_readings();
         self.settle_operations(None, self.last_operation);
         self.nodes.index_changes();
         self.changes.clear();

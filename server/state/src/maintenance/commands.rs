@@ -10,6 +10,7 @@ pub(crate) mod patch;
 pub(crate) mod probe;
 pub(crate) mod record_automatic_plan;
 pub(crate) mod record_key_check;
+pub(crate) mod record_objects;
 pub(crate) mod reports;
 pub(crate) mod start_rollout;
 mod timings;

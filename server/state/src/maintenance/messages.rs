@@ -44,6 +44,10 @@ messages! {
          nothing): {pod}";
     health_gate(why) = "waiting for the health gates, which `muster node uncordon` skips: {why}";
     health_gate_delay(delay) = "the pool's healthGate.delay of {delay} has not passed yet";
+    object_gate_closed(pool, why) = "pool {pool} waits for its health gate: {why}";
+    gated_node_in_maintenance(node) = "the maintenance of {node} must end first";
+    objects_settling(settle) = "its objects are healthy, and must stay so for {settle}";
+    objects_not_read() = "its objects have not been read yet";
     probe_unavailable(why) = "the probe gate cannot run, so the update is not tested with a new Pod: {why}";
     sandbox_image_unknown() = "the container runtime's sandbox image is unknown";
     control_plane_restarting(node, kind) = "control plane {node} is running {kind}";

@@ -164,6 +164,8 @@ impl Rollout {
     pub const fn overrides(&self) -> &'static [Override] {
         if self.expects_outage() {
             &[Override::Now, Override::Repair]
+        } else if self.options.skips_object_gates {
+            &[Override::Requested, Override::Ungated]
         } else if self.options.ignores_window {
             &[Override::Requested]
         } else {

@@ -118,6 +118,9 @@ pub struct ClusterGate {
     /// What those restarts wait for until the replicas are spread. Empty if nothing.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub dns_wait: Message,
+    /// The last readings of the pools' gates on objects, by pool. Empty while a node of such a pool is in maintenance.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub objects: BTreeMap<String, super::object_gates::ObjectReading>,
 }
 
 impl ClusterMaintenance {
@@ -175,6 +178,9 @@ pub struct Position {
 pub struct RolloutOptions {
     /// Whether the rollout also runs outside the cluster's maintenance windows.
     pub ignores_window: bool,
+    /// Whether a user has asked with `--now` not to wait for the gates on the cluster's objects.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub skips_object_gates: bool,
     /// Whether to skip the etcd snapshot before the control planes change.
     pub no_snapshot: bool,
     /// Whether to discard local changes to the nodes' files and to kubeadm's ConfigMaps.
@@ -196,6 +202,7 @@ impl RolloutOptions {
     pub fn or(&self, earlier: &Self) -> Self {
         Self {
             ignores_window: self.ignores_window || earlier.ignores_window,
+            skips_object_gates: self.skips_object_gates || earlier.skips_object_gates,
             no_snapshot: self.no_snapshot || earlier.no_snapshot,
             overwrite_drift: self.overwrite_drift || earlier.overwrite_drift,
             allow_unknown_version: self.allow_unknown_version || earlier.allow_unknown_version,

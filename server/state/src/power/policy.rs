@@ -78,6 +78,7 @@ impl State {
         cluster.pool_index(one) == cluster.pool_index(other)
             || (one.is_control_plane() && other.is_control_plane())
             || cluster.domain_of(one) != cluster.domain_of(other)
+            || (cluster.gated_pool(one).is_some() && cluster.gated_pool(other).is_some())
             || is_alone(one)
     }
 

@@ -121,6 +121,9 @@ spec:
 END
 if [ "$MODE" = real ]; then
   edit_spec 'encryption | .addons = [{ name: "network-plugin", files: ["network-plugin.yaml"] }]'
+  # tests/soak/storage.py keeps the ConfigMap.
+  edit_spec 'pool("worker"; .healthGate = { settle: "5s", objects: [{ resource: "configmaps", namespace: "default",
+    all: "metadata.name != \"volume\" || metadata.labels.robustness == \"healthy\"" }] })'
   start_balancer
 fi
 apply_file >/dev/null

@@ -305,6 +305,7 @@ impl State {
                 self.changes.push(Change::Cluster(cluster.id.clone()));
             }
             let record = &mut cluster.maintenance;
+            record.gate.objects.clear();
             if record.running().is_some() || !std::mem::take(&mut record.left_cycles).is_empty() {
                 record.paused = true;
                 record.left_cycles.clear();

@@ -14,6 +14,7 @@ use muster_state::{
     CommandEnvelope, Reply,
     command::{
         AdvanceMaintenance, CheckUpdate, MaintenanceAction, MaintenanceMove, NodeAction, RecordDrain, RecordInspection,
+        RecordObjects,
     },
     maintenance::record::{Cycle, MaintenanceRequest, Position, Purpose, Stage, Step},
     operation::Kind,
@@ -80,6 +81,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("ControlMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
         ("AdvanceMaintenance", plain(advance())),
+        ("RecordObjects", plain(objects())),
         ("RecordDrain", drain(Ok(drained))),
         ("RecordDrain-failed", drain(Err("403".into()))),
         (
@@ -87,6 +89,11 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
             plain(RecordInspection { cluster: "c1".into(), started_ms: START_MS, result: Ok(inspection) }),
         ),
     ]
+}
+
+fn objects() -> RecordObjects {
+    let problems = [("cp".into(), None), ("w".into(), Some("degraded".into()))].into();
+    RecordObjects { cluster: "c1".into(), revision: 1, started_ms: START_MS, problems }
 }
 
 fn advance() -> AdvanceMaintenance {
@@ -110,6 +117,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("RetryOperation", Reply::RetryOperation(())),
         ("RecordDrain", Reply::RecordDrain(())),
         ("RecordInspection", Reply::RecordInspection(())),
+        ("RecordObjects", Reply::RecordObjects(())),
         ("RecordClock", Reply::RecordClock(())),
         ("RecordLostEntries", Reply::RecordLostEntries(())),
     ]
