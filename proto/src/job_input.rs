@@ -151,7 +151,7 @@ messages! {
     NamedFile => NamedFile { name, url, sha256, size, architecture, control_planes_only, compressed_sha256, compressed_size }
     OsInstall => OsInstall { image, disk, mirror, wipe }
     PackageRepository => PackageRepository { url, signing_key }
-    Patch => Patch { operation, updates, canary, packages }
+    Patch => Patch { operation, updates, canary, packages, only_soaked, soaked, reports_installed }
     RenewalSettings => RenewalSettings { key_algorithm, life_ms }
     Requirement => VirtualIpRequirement { address, macs, endpoint }
     RestoreTarget => RestoreTarget { id, snapshot, token, revision }

@@ -200,6 +200,30 @@ def upgrade(world, step):
         verify_real(world, step, f"its kubelet is {version}", is_new, members(world, NODES))
 
 
+@action(weight=0.5, kinds=["upgrade"])
+def ordered_upgrade(world, step):
+    """Follow a staging cluster that does not exist, request an upgrade, and later remove the order."""
+
+    def versions():
+        if world.has_kubernetes:
+            return {it["status"]["nodeInfo"]["kubeletVersion"] for it in Api(world.lab).nodes().values()}
+        return {it.get("preflight", {}).get("kubeletVersion") for it in world.lab.muster_json("get", "nodes").get("items", [])}
+
+    version = f"v{os.environ['TO']}" if world.has_kubernetes else f"v1.36.{2 + next(world.numbers)}"
+    files = ["--files", world.lab.work / "files.yaml"] if world.has_kubernetes else []
+    with world.order:
+        follows = apply(world, step, '.after = { clusters: "env=staging", soak: "1m" }')
+        # An earlier upgrade may have brought the version.
+        is_first = not any("cluster upgrade" in it.text and f"--to {version} " in it.text for it in world.spans)
+        if follows and succeeds(world, step, "cluster", "upgrade", CLUSTER, "--to", version, "--yes", "--no-wait", *files):
+            hold(world, step)
+            with contextlib.suppress(Unknown, KeyError):
+                # A rollback of the servers may have lost the order.
+                if is_first and version in versions() and "after" in world.lab.muster_json("get", "clusters", CLUSTER)["spec"]:
+                    world.violate("order", f"a kubelet runs {version}, which no staging cluster has soaked")
+        apply(world, step, "del(.after)")
+
+
 @action(weight=0.7, kinds=["ca-rotation"])
 def rotate_ca(world, step):
     old = []

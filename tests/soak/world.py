@@ -101,6 +101,8 @@ class World:
         self.files = threading.Lock()
         # Held during a fault of the servers. They have one at a time.
         self.servers = threading.Lock()
+        # Held while the cluster follows others.
+        self.order = threading.Lock()
         # Set when the faults of a round must end, and when the run ends.
         self.calm, self.ended = threading.Event(), threading.Event()
 

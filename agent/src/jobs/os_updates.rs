@@ -68,6 +68,24 @@ pub(super) struct Packages<'a> {
     reporter: Option<&'a JobReporter>,
 }
 
+/// The updates of a machine that may install only soaked versions.
+pub(super) struct SoakedUpdates {
+    /// The newest soaked versions that the machine can get, with what they depend on.
+    pub(super) versions: Vec<Package>,
+    /// The newest versions of the packages with updates, of which it gets none.
+    pub(super) withheld: Vec<Package>,
+}
+
+/// Checks whether `packages` has a version of the package of `other`.
+fn has_package(packages: &[Package], other: &Package) -> bool {
+    packages.iter().any(|it| it.name == other.name && it.architecture == other.architecture)
+}
+
+/// Checks whether `updates` has a package that is not among the canary's `versions`.
+pub(super) fn has_others(updates: &[Package], versions: &[Package]) -> bool {
+    updates.iter().any(|update| versions.iter().all(|package| package.name != update.name))
+}
+
 fn words(text: &str) -> Vec<String> {
     text.split(' ').map(str::to_owned).collect()
 }
@@ -162,11 +180,45 @@ impl<'a> Packages<'a> {
 
     /// Checks whether the package lists have such `updates` of a package that is not among the canary's `versions`.
     pub(super) async fn has_other_updates(&self, updates: OsUpdates, versions: &[Package]) -> Result<bool, JobResult> {
-        let pending = match self.manager {
-            Manager::Apt => apt::pending_names(self, updates).await?,
-            Manager::Dnf => dnf::pending_names(self, updates).await?,
+        Ok(has_others(&self.wanted(updates).await?, versions))
+    }
+
+    /// Returns the newest versions of the installed packages that have such `updates` in the package lists.
+    async fn wanted(&self, updates: OsUpdates) -> Result<Vec<Package>, JobResult> {
+        match self.manager {
+            Manager::Apt => apt::wanted(self, updates).await,
+            Manager::Dnf => dnf::wanted(self, updates).await,
+        }
+    }
+
+    /// Resolves such `updates` from the package lists, as if they had only the `soaked` versions. It may leave
+    /// files in [`DOWNLOADS`].
+    pub(super) async fn resolve_soaked(
+        &self,
+        updates: OsUpdates,
+        soaked: &[Package],
+    ) -> Result<SoakedUpdates, JobResult> {
+        let mut withheld = self.wanted(updates).await?;
+        let versions = match self.manager {
+            // Without a version to show, dnf would hide none.
+            _ if withheld.is_empty() || soaked.is_empty() => Vec::new(),
+            Manager::Apt => apt::resolve_among(self, &withheld, soaked).await?,
+            Manager::Dnf => dnf::resolve_among(self, updates, soaked).await?,
         };
-        Ok(pending.iter().any(|name| versions.iter().all(|package| package.name != *name)))
+        refuse(versions.iter().filter(|it| !soaked.contains(it)), "the updates need the unsoaked", "patch by hand")?;
+        withheld.retain(|package| !has_package(&versions, package));
+        withheld.iter().for_each(|it| self.log(&format!("withheld {} {}", it.name, it.version)));
+        Ok(SoakedUpdates { versions, withheld })
+    }
+
+    /// Returns the installed packages, except those of Kubernetes.
+    pub(super) async fn installed(&self) -> Result<Vec<Package>, JobResult> {
+        let mut all = match self.manager {
+            Manager::Apt => apt::installed(self).await?,
+            Manager::Dnf => dnf::installed(self).await?,
+        };
+        all.retain(|package| !KUBERNETES.contains(&package.name.as_str()));
+        Ok(all)
     }
 
     /// Downloads those of the canary's `versions` that this machine needs into [`DOWNLOADS`], and returns

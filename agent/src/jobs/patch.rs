@@ -3,13 +3,14 @@
 
 use muster_model::enums::OsUpdates;
 use muster_model::maintenance::drain::REBOOT_REQUIRED;
-use muster_model::maintenance::patch::{Package, Patch, PatchResult};
+use muster_model::maintenance::patch::{Package, Patch, PatchResult, WITHHELD_MAX};
 use muster_model::maintenance::upgrade::Target;
 use muster_model::{Cause, JobArgument};
 
+use crate::host::Host;
 use crate::instruction::JobKind;
 use crate::jobs::kubeadm::Kubeadm;
-use crate::jobs::os_updates::{DOWNLOADS, Packages};
+use crate::jobs::os_updates::{DOWNLOADS, Packages, has_others};
 use crate::jobs::reboot::{self, kernel, services};
 use crate::jobs::update::checkpoint::STAGE;
 use crate::jobs::update::effects::Goal;
@@ -35,9 +36,49 @@ fn describe(packages: usize, has_runtime: bool) -> String {
     format!("{packages} package{}{runtime}", if packages == 1 { "" } else { "s" })
 }
 
+/// Returns the soaked versions that this machine can get, and notes the other updates in `result`.
+async fn resolve_soaked(
+    manager: &Packages<'_>,
+    patch: &Patch,
+    result: &mut PatchResult,
+) -> Result<Vec<Package>, JobResult> {
+    let invalid = || failed(Cause::PayloadUnreadable, "the list of soaked packages is invalid or too long");
+    let soaked = Package::parse_all(&patch.soaked).ok_or_else(invalid)?;
+    let updates = Box::pin(manager.resolve_soaked(patch.updates, &soaked)).await?;
+    result.withheld = texts(&updates.withheld);
+    result.withheld.truncate(WITHHELD_MAX);
+    Ok(updates.versions)
+}
+
+/// Returns the versions that this machine chooses for its group, and adds them and its other findings to `result`.
+async fn resolve_as_canary(
+    manager: &Packages<'_>,
+    patch: &Patch,
+    result: &mut PatchResult,
+) -> Result<Vec<String>, JobResult> {
+    let versions = if patch.only_soaked {
+        Box::pin(manager.refresh()).await?;
+        Box::pin(resolve_soaked(manager, patch, result)).await?
+    } else {
+        Box::pin(manager.resolve(patch.updates)).await?
+    };
+    if patch.reports_installed {
+        let installed = texts(&Box::pin(manager.installed()).await?);
+        // Without this list, followers still get the versions that patches install.
+        result.installed = if Package::parse_all(&installed).is_some() { installed } else { Vec::new() };
+    }
+    result.packages = texts(&versions);
+    Ok(result.packages.clone())
+}
+
 /// Downloads the canary's versions that this machine needs, and returns them. Returns `None` if it needs
 /// updates of further packages.
-async fn follow_canary(manager: &Packages<'_>, patch: &Patch) -> Result<Option<Vec<Package>>, JobResult> {
+async fn follow_canary(
+    host: &dyn Host,
+    manager: &Packages<'_>,
+    patch: &Patch,
+    result: &mut PatchResult,
+) -> Result<Option<Vec<Package>>, JobResult> {
     let (versions, refreshed) = (parse_packages(patch)?, Box::pin(manager.refresh()).await);
     match &refreshed {
         Ok(()) => {}
@@ -45,7 +86,15 @@ async fn follow_canary(manager: &Packages<'_>, patch: &Patch) -> Result<Option<V
         Err(JobResult::Failed(failure)) => manager.log(&format!("warning: {}", failure.message)),
         Err(stopped) => return Err(stopped.clone()),
     }
-    if Box::pin(manager.has_other_updates(patch.updates, &versions)).await? {
+    let has_other_updates = if patch.only_soaked {
+        let own = Box::pin(resolve_soaked(manager, patch, result)).await?;
+        // dnf has downloaded these versions, which may not be the canary's.
+        host.remove_all(DOWNLOADS).map_err(write_failure(DOWNLOADS))?;
+        has_others(&own, &versions)
+    } else {
+        Box::pin(manager.has_other_updates(patch.updates, &versions)).await?
+    };
+    if has_other_updates {
         return Ok(None);
     }
     let needed = Box::pin(manager.download(&versions)).await?;
@@ -111,10 +160,9 @@ impl Upgrade<'_> {
         if patch.updates != OsUpdates::None {
             let manager = self.package_manager()?;
             if patch.canary {
-                patch.packages = texts(&Box::pin(manager.resolve(patch.updates)).await?);
-                result.packages.clone_from(&patch.packages);
+                patch.packages = Box::pin(resolve_as_canary(&manager, &patch, &mut result)).await?;
                 needed = Box::pin(manager.download(&parse_packages(&patch)?)).await?;
-            } else if let Some(downloaded) = Box::pin(follow_canary(&manager, &patch)).await? {
+            } else if let Some(downloaded) = Box::pin(follow_canary(self.host, &manager, &patch, &mut result)).await? {
                 needed = downloaded;
             } else {
                 let result = PatchResult { has_other_updates: true, ..result };
@@ -132,8 +180,11 @@ impl Upgrade<'_> {
         let has_runtime = Box::pin(self.stage_replaced_runtime()).await?.is_some();
         result.has_downloads = has_runtime || !needed.is_empty();
         let files = if has_runtime { self.target.files.clone() } else { Vec::new() };
-        let prepared =
-            Target { files, patch: Some(Patch { packages: texts(&needed), ..patch }), ..self.target.clone() };
+        let prepared = Target {
+            files,
+            patch: Some(Patch { packages: texts(&needed), soaked: Vec::new(), ..patch }),
+            ..self.target.clone()
+        };
         let save = || {
             if needed.is_empty() { self.host.remove_all(DOWNLOADS) } else { self.host.sync_dirs(&[DOWNLOADS]) }?;
             self.host.write_atomic(PREPARED, 0o600, &serde_json::to_vec(&prepared)?)

@@ -161,8 +161,24 @@ pub fn report(report: Report) -> join::Report {
             message.summary = seen.summary;
             message.kept_static_pods = seen.kept_static_pods;
             message.patch = seen.patch.map(|result| {
-                let PatchResult { packages, has_downloads, has_other_updates, needs_reboot, kernel } = *result;
-                join::PatchResult { packages, has_downloads, has_other_updates, needs_reboot, kernel }
+                let PatchResult {
+                    packages,
+                    has_downloads,
+                    has_other_updates,
+                    needs_reboot,
+                    kernel,
+                    withheld,
+                    installed,
+                } = *result;
+                join::PatchResult {
+                    packages,
+                    has_downloads,
+                    has_other_updates,
+                    needs_reboot,
+                    kernel,
+                    withheld,
+                    installed,
+                }
             });
         }
         Outcome::Failed(why) => {

@@ -126,6 +126,9 @@ pub struct ClusterSpec {
     /// value of it at a time. If empty, only the pools' `maxUnavailable` applies.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance_domain: String,
+    /// The clusters that must have run a Kubernetes version or an OS package before this one gets it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub after: Option<maintenance::order::After>,
     /// The add-ons, such as the network plugin, in the order in which they are applied. If absent, the
     /// stored ones are kept.
     // Specs are stored unencrypted, so the CLI sends the add-ons to the server separately.

@@ -7,6 +7,7 @@ pub mod drain;
 pub mod gates;
 pub mod label_selector;
 pub mod object_gate;
+pub mod order;
 pub mod patch;
 pub mod seconds;
 pub mod upgrade;
@@ -139,6 +140,7 @@ impl ClusterSpec {
             let problem = "must be like '22:00-04:00' (UTC), 'Sat,Sun 00:00-24:00' or 'Mon-Fri 02:00-05:00 +01:00'";
             faults.add(&format!("spec.maintenance[{at}]"), problem);
         }
+        self.check_order(faults);
         let domain = &self.maintenance_domain;
         if !domain.is_empty() && !crate::names::is_label_key(domain) {
             let problem = format!("{domain:?} is not the key of a label: write it like topology.kubernetes.io/zone");

@@ -90,9 +90,6 @@ pub enum Command {
     /// Create, import, upgrade and manage clusters
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Create or update clusters from files (same as `muster cluster apply`)
-    #[command(hide = true)]
-    Apply(ApplyArgs),
     /// Configure kubectl for a cluster, with automatically renewed certificates
     Kubeconfig(KubeconfigArgs),
     /// List and remove members of a cluster's etcd

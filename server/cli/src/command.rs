@@ -161,7 +161,6 @@ pub(crate) async fn call(
         Command::Agent(command) => Box::pin(crate::agent::run(command, session, cluster, console)).await,
         Command::OsImage(command) => Box::pin(os_image::run(command, session, console)).await,
         Command::Cluster(command) => cluster::run(command, session, cluster, console).await,
-        Command::Apply(args) => Box::pin(cluster::run(ClusterCommand::Apply(args), session, cluster, console)).await,
         Command::JoinCommand(args) => join_command::run(&args, session, cluster, console).await,
         Command::Token(command) => token::run(command, session, cluster, console).await,
         Command::Get(args) | Command::Nodes(args) | Command::Node(NodeCommand::List(args)) => {

@@ -67,7 +67,7 @@ fn topic(problem: &Problem) -> &str {
         _ if problem.condition() == <&str>::from(ClusterCondition::CertificatesValid) => "certificates",
         Kind::ClusterUnhealthy | Kind::AddonNotReady | Kind::SnapshotOld | Kind::StalePki => "clusters",
         Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause | Kind::InProgress => "clusters",
-        Kind::ConfigurationMismatch | Kind::PatchFailed => "clusters",
+        Kind::ConfigurationMismatch | Kind::PatchFailed | Kind::UpdatesWithheld => "clusters",
         Kind::BackupOld | Kind::BackupFailed | Kind::BackupSettingsMismatch => "backups",
         _ => "servers",
     }

@@ -27,6 +27,7 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
         problems.extend(maintenance::pending_power_cuts(known, cluster));
         problems.extend(maintenance::closed_gates(cluster));
         problems.extend(maintenance::failed_patches(cluster));
+        problems.extend(crate::order::problems(cluster));
         problems.extend(maintenance::problem(known, cluster));
     }
     problems

@@ -47,7 +47,7 @@ fn of_kind(kind: Kind) -> &'static str {
         Kind::ServerDown => "its agents move to the other servers",
         Kind::DataRolledBack => "revoked users and locked machines may have access again",
         Kind::SafetyPause | Kind::MaintenanceStopped | Kind::MaintenanceWaiting => "nodes wait for their maintenance",
-        Kind::PatchFailed => "the nodes may lack security updates",
+        Kind::PatchFailed | Kind::UpdatesWithheld => "the nodes may lack security updates",
         Kind::ControlPlaneDown => "the cluster has one working control plane less",
         Kind::PoolDisconnected | Kind::Silent | Kind::AgentCrashed | Kind::AgentStopped | Kind::Disconnection => {
             "Muster can neither check nor maintain a disconnected machine"

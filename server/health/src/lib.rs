@@ -24,6 +24,7 @@ mod findings;
 mod fleet;
 mod machines;
 mod maintenance;
+mod order;
 mod servers;
 pub mod show;
 #[cfg(any(test, feature = "testing"))]

@@ -76,10 +76,10 @@ impl MaintenancePlan<'_> {
     }
 
     /// Checks whether maintenance is expected to progress soon, as opposed to being paused or
-    /// waiting for a maintenance window.
+    /// waiting for a maintenance window or for other clusters.
     #[must_use]
     pub fn expects_progress(&self) -> bool {
-        self.plan.waits.iter().any(|wait| !matches!(wait, Wait::Paused | Wait::Window | Wait::Sync))
+        self.plan.waits.iter().any(|wait| !matches!(wait, Wait::Paused | Wait::Window | Wait::Order | Wait::Sync))
     }
 }
 

@@ -332,7 +332,7 @@ impl State {
             Some(msg::waiting_for_endpoint(&cluster.spec.kubernetes.endpoint))
         } else if let Some(why) = cluster.why_endpoint_is_needed().or_else(|| cluster.why_learner_lacks_space()) {
             Some(why)
-        } else if is_ending || record.changes_control_planes() {
+        } else if is_ending || (record.changes_control_planes() && !self.awaits_other_clusters(cluster)) {
             Some(msg::waiting_for_upgrade())
         } else {
             self.control_planes(&cluster.id).find_map(|node| why_joins_differ(cluster, node))

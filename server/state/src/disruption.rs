@@ -57,6 +57,8 @@ pub enum Rule {
     Pause,
     /// A maintenance window is open.
     Window,
+    /// The clusters in `after` have soaked the version. Applies only to upgrades: see [`State::order_blocker`].
+    Order,
     /// Fewer than `maxUnavailable` other workers of the pool are in maintenance.
     Concurrency,
     /// The node is already unavailable, or fewer than `maxUnavailable` workers of its pool are known
@@ -156,6 +158,7 @@ impl Rule {
         };
         match self {
             Self::Restore | Self::DataChanged | Self::Pause | Self::Window => Disruption::VARIANTS,
+            Self::Order => &[Evict, RestartKubelet, RestartControlPlane, PowerOff],
             Self::Concurrency | Self::Domain => &[Evict, ConfigureHost, RestartKubelet, PowerOff],
             Self::Budget | Self::LastNode | Self::Objects => &[Evict, PowerOff],
             Self::Exclusion => &[ConfigureHost, RestartKubelet, RestartControlPlane, ChangeEtcdMembership, PowerOff],
@@ -175,6 +178,7 @@ impl Rule {
             Self::DataChanged => &[Expired, Recovery, Down, Install, Restore],
             Self::Pause => &[Now, Started, Expired, Join, Install, Restore],
             Self::Window => &[Requested, Now, Started, Expiring, Expired, Repair, Join, Install, Restore],
+            Self::Order => &[Requested, Started],
             Self::Concurrency => &[Now, Started, NotReady, Down, Restore],
             Self::Budget | Self::LastNode | Self::Domain => &[Now, Started, Repair, NotReady, Down, Restore],
             Self::Objects => &[Now, Ungated, Started, Repair, NotReady, Down, Restore],
@@ -186,8 +190,13 @@ impl Rule {
     }
 }
 
-/// Returns the rules that must hold for `disruption` to start with these overrides, in order.
+/// Returns the rules that must hold for `disruption` to start with these overrides, in order. An upgrade also needs
+/// [`Rule::Order`].
 pub fn rules(disruption: Disruption, overrides: &[Override]) -> impl Iterator<Item = Rule> {
+    rules_of_upgrade(disruption, overrides).filter(|rule| *rule != Rule::Order)
+}
+
+fn rules_of_upgrade(disruption: Disruption, overrides: &[Override]) -> impl Iterator<Item = Rule> {
     let all = Rule::VARIANTS.iter().copied();
     #[cfg(feature = "testing")]
     let all = all.filter(|rule| !crate::testing::Safeguard::Rule(*rule).is_removed());
@@ -301,6 +310,13 @@ impl State {
         })
     }
 
+    /// Returns why the order of clusters does not let the cluster's upgrade disrupt another node, if it does not.
+    pub fn order_blocker(&self, cluster: &Cluster, now_ms: u64) -> Option<Blocker> {
+        let overrides = cluster.maintenance.running()?.overrides();
+        let rule = rules_of_upgrade(Disruption::Evict, overrides).find(|rule| *rule == Rule::Order)?;
+        self.violation(rule, cluster, None, now_ms)
+    }
+
     /// Returns why `rule` does not hold, if it does not. Without a `node`, checks only what applies to the
     /// whole cluster, as for an etcd member that is on none of Muster's nodes.
     pub fn violation(&self, rule: Rule, cluster: &Cluster, node: Option<&Node>, now_ms: u64) -> Option<Blocker> {
@@ -315,6 +331,7 @@ impl State {
             }
             Rule::Window => (!cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)))
                 .then(|| Blocker::Waiting(msg::window_closed())),
+            Rule::Order => self.why_upgrade_is_unsoaked(cluster, now_ms).map(Blocker::Waiting),
             Rule::Concurrency | Rule::Budget => self.budget_violation(rule, cluster, node?),
             Rule::LastNode => self.other_empty_pool(cluster, node?),
             Rule::Domain => self.other_busy_domain(cluster, node?),

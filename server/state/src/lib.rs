@@ -67,6 +67,7 @@ pub mod message;
 pub mod nodes;
 mod oidc;
 pub mod operation;
+pub mod order;
 pub mod phase;
 pub mod power;
 mod reason;

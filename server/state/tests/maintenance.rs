@@ -13,6 +13,7 @@ mod kubelet_restarts;
 mod moves;
 mod object_gates;
 mod operations;
+mod order;
 mod patches;
 mod probe;
 mod reboots;

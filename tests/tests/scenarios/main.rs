@@ -47,6 +47,7 @@ mod many_clusters;
 mod membership;
 mod monitoring;
 mod operations;
+mod order;
 mod packages;
 mod pauses;
 mod pipeline;

@@ -153,7 +153,7 @@ fn files_directories_and_streams_are_applied_only_if_all_clusters_are_valid() ->
     let twice = run(&server, &format!("cluster apply -f {staging} -f {prod} {staging}"))?;
     ensure!(twice.code == 3 && twice.stderr.contains("two clusters have the name staging"), "{twice:?}");
     let tokens = server.home().join("tokens");
-    let both = format!("apply -f {staging} -f {prod}");
+    let both = format!("cluster apply -f {staging} -f {prod}");
     assert_eq!(outcomes(&server, &format!("{both} --dry-run"), 0)?, ["prod-a Planned", "staging Planned"]);
     assert!(of_clusters(&server, "/id")?.is_empty());
     let created = outcomes(&server, &format!("{both} --tokens-to {}", tokens.display()), 0)?;
@@ -171,6 +171,11 @@ fn files_directories_and_streams_are_applied_only_if_all_clusters_are_valid() ->
     let refused = server.muster_with(&apply, &stream(&valid.replace("pools:", "pols:")))?;
     let line = stream("").lines().count() + 7;
     ensure!(refused.code == 3 && refused.stderr.contains(&format!("standard input:{line}:")), "{refused:?}");
+    let follower = |name: &str, other: &str| {
+        cluster_file(name, &format!("env: {name}")) + &format!("  after: {{ clusters: env={other}, soak: 1h }}\n")
+    };
+    let refused = server.muster_with(&apply, &format!("{}---\n{}", follower("a", "b"), follower("b", "a")))?;
+    ensure!(refused.code == 3 && refused.stderr.contains("b would follow itself"), "{refused:?}");
     let unconfirmed = server.muster_with(&apply[..4], &stream(&valid))?;
     ensure!(unconfirmed.code == 2 && unconfirmed.stderr.contains("Change 2 clusters?"), "{unconfirmed:?}");
     assert_eq!(of_clusters(&server, "/revision")?, revisions);

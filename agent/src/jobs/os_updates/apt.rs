@@ -6,7 +6,7 @@ use muster_model::Cause;
 use muster_model::enums::OsUpdates;
 use muster_model::maintenance::patch::Package;
 
-use super::{DOWNLOADS, KUBERNETES, Packages, refuse, words};
+use super::{DOWNLOADS, KUBERNETES, Packages, has_package, refuse, words};
 use crate::jobs::{failed, write_failure};
 use crate::report::JobResult;
 
@@ -88,10 +88,15 @@ async fn pending(apt: &Packages<'_>) -> Result<(Vec<Package>, Vec<Package>), Job
     Ok((all, security))
 }
 
-pub(super) async fn pending_names(apt: &Packages<'_>, updates: OsUpdates) -> Result<Vec<String>, JobResult> {
+pub(super) async fn wanted(apt: &Packages<'_>, updates: OsUpdates) -> Result<Vec<Package>, JobResult> {
     let (all, security) = pending(apt).await?;
-    let wanted = if updates == OsUpdates::Security { security } else { all };
-    Ok(wanted.into_iter().map(|package| package.name).collect())
+    Ok(if updates == OsUpdates::Security { security } else { all })
+}
+
+pub(super) async fn installed(apt: &Packages<'_>) -> Result<Vec<Package>, JobResult> {
+    let format = "--showformat=${db:Status-Status} ${Package}:${Architecture}=${Version}\\n".to_owned();
+    let lines = apt.run([words("dpkg-query --show"), vec![format]].concat()).await?;
+    Ok(lines.iter().filter_map(|line| Package::parse(line.strip_prefix("installed ")?)).collect())
 }
 
 pub(super) async fn count(apt: &Packages<'_>) -> Option<(usize, usize)> {
@@ -104,12 +109,36 @@ pub(super) async fn refresh(apt: &Packages<'_>) -> Result<(), JobResult> {
 }
 
 pub(super) async fn resolve(apt: &Packages<'_>, updates: OsUpdates) -> Result<Vec<Package>, JobResult> {
-    let (all, security) = pending(apt).await?;
-    let wanted = if updates == OsUpdates::Security { security } else { all };
-    if wanted.is_empty() {
-        return Ok(wanted);
+    with_dependencies(apt, &wanted(apt, updates).await?, "").await
+}
+
+/// Returns the newest `soaked` versions of the `wanted` packages, and of what they depend on.
+pub(super) async fn resolve_among(
+    apt: &Packages<'_>,
+    wanted: &[Package],
+    soaked: &[Package],
+) -> Result<Vec<Package>, JobResult> {
+    write_pins(apt, soaked)?;
+    let options = format!(" {}", pin_options());
+    let possible = changes(&apt.run(words(&format!("apt-get --simulate {UPGRADE}{options}"))).await?)?;
+    let mut chosen = Vec::new();
+    for Change { package, .. } in possible {
+        let Some(newest) = wanted.iter().find(|it| has_package(std::slice::from_ref(&package), it)) else { continue };
+        // The machine's own pins may keep it below the soaked version.
+        let compare = words(&format!("dpkg --compare-versions {} le {}", package.version, newest.version));
+        if package == *newest || apt.run(compare).await.is_ok() {
+            chosen.push(package);
+        }
     }
-    let mut command = words("apt-get --simulate install --only-upgrade --no-remove");
+    with_dependencies(apt, &chosen, &options).await
+}
+
+/// Returns `wanted` with the versions that they need. Each of the `options` follows a space.
+async fn with_dependencies(apt: &Packages<'_>, wanted: &[Package], options: &str) -> Result<Vec<Package>, JobResult> {
+    if wanted.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut command = words(&format!("apt-get --simulate install --only-upgrade --no-remove{options}"));
     command.extend(wanted.iter().map(|package| format!("{}={}", qualified(package), package.version)));
     Ok(changes(&apt.run(command).await?)?.into_iter().map(|change| change.package).collect())
 }
@@ -129,22 +158,34 @@ async fn signed_sources(apt: &Packages<'_>) -> Result<BTreeSet<String>, JobResul
     Ok(lines.iter().filter_map(signed).collect())
 }
 
+/// Writes the pins that hide all but these `versions`. Of several versions of a package, apt takes the newest.
+fn write_pins(apt: &Packages<'_>, versions: &[Package]) -> Result<(), JobResult> {
+    let pin = |it: &Package| format!("Package: {}\nPin: version {}\nPin-Priority: 990\n\n", qualified(it), it.version);
+    let pins = versions.iter().map(pin).collect::<String>() + "Package: *\nPin: origin *\nPin-Priority: -1\n";
+    apt.host.write_atomic(&format!("{DOWNLOADS}/pins"), 0o644, pins.as_bytes()).map_err(write_failure(DOWNLOADS))
+}
+
+/// Returns the options that let only the pins of [`write_pins`] choose the versions.
+fn pin_options() -> String {
+    format!(
+        "-oDir::Etc::preferences={DOWNLOADS}/pins -oDir::Etc::preferencesparts=/dev/null -oAPT::Default-Release= \
+         -oAPT::Get::Always-Include-Phased-Updates=true"
+    )
+}
+
 /// Returns an upgrade that sees only the pins, the package lists and the packages in [`DOWNLOADS`].
 fn pinned_upgrade(options: &str) -> Vec<String> {
     words(&format!(
-        "apt-get {UPGRADE} {options} -oDir::Etc::preferences={DOWNLOADS}/pins -oDir::Etc::preferencesparts=/dev/null \
-         -oDir::State::lists={DOWNLOADS}/lists -oDir::Cache={DOWNLOADS} -oDir::Cache::archives=archives \
-         -oAPT::Default-Release= -oAPT::Get::Always-Include-Phased-Updates=true -oAPT::Get::AllowUnauthenticated=false \
-         -oAPT::Get::AutomaticRemove=false -oDPkg::Lock::Timeout=300"
+        "apt-get {UPGRADE} {options} {} -oDir::State::lists={DOWNLOADS}/lists -oDir::Cache={DOWNLOADS} \
+         -oDir::Cache::archives=archives -oAPT::Get::AllowUnauthenticated=false -oAPT::Get::AutomaticRemove=false \
+         -oDPkg::Lock::Timeout=300",
+        pin_options()
     ))
 }
 
 pub(super) async fn download(apt: &Packages<'_>, versions: &[Package]) -> Result<Vec<Package>, JobResult> {
-    let pin = |it: &Package| format!("Package: {}\nPin: version {}\nPin-Priority: 990\n\n", qualified(it), it.version);
-    let pins = versions.iter().map(pin).collect::<String>() + "Package: *\nPin: origin *\nPin-Priority: -1\n";
-    let written = apt.host.write_atomic(&format!("{DOWNLOADS}/pins"), 0o644, pins.as_bytes());
-    let written = written.and_then(|()| apt.host.make_private_dir(&format!("{DOWNLOADS}/archives/partial")));
-    written.map_err(write_failure(DOWNLOADS))?;
+    write_pins(apt, versions)?;
+    apt.host.make_private_dir(&format!("{DOWNLOADS}/archives/partial")).map_err(write_failure(DOWNLOADS))?;
     // The machine's lists may lose these versions before they are installed.
     apt.run(words(&format!("cp -aT {LISTS} {DOWNLOADS}/lists"))).await?;
     let needed = changes(&apt.run(pinned_upgrade("--simulate")).await?)?;

@@ -53,16 +53,16 @@ async fn download_upgrade(dnf: &Packages<'_>, options: &str) -> Result<Vec<Packa
     Ok(downloaded(dnf).await?.into_iter().map(|(package, _)| package).collect())
 }
 
-/// Returns the name of each package that has such `updates`, once for each architecture.
-async fn query_upgrades(dnf: &Packages<'_>, updates: OsUpdates, options: &str) -> Result<Vec<String>, JobResult> {
+/// Returns the newest version of each package that has such `updates`, once for each architecture.
+async fn query_upgrades(dnf: &Packages<'_>, updates: OsUpdates, options: &str) -> Result<Vec<Package>, JobResult> {
     let security = if updates == OsUpdates::Security { " --security" } else { "" };
-    let query = "repoquery --upgrades --latest-limit=1 --queryformat=update:%{name}.%{arch}\\n";
+    let query =
+        "repoquery --upgrades --latest-limit=1 --queryformat=update:%{name}:%{arch}=%{epoch}:%{version}-%{release}\\n";
     let lines = dnf.run(words(&format!("dnf -q {options} {} {query}{security}", without_kubernetes()))).await?;
-    let name = |line: &String| Some(line.strip_prefix("update:")?.rsplit_once('.')?.0.to_owned());
-    Ok(lines.iter().filter_map(name).collect())
+    Ok(lines.iter().filter_map(|line| Package::parse(line.strip_prefix("update:")?)).collect())
 }
 
-pub(super) async fn pending_names(dnf: &Packages<'_>, updates: OsUpdates) -> Result<Vec<String>, JobResult> {
+pub(super) async fn wanted(dnf: &Packages<'_>, updates: OsUpdates) -> Result<Vec<Package>, JobResult> {
     query_upgrades(dnf, updates, CACHED).await
 }
 
@@ -80,6 +80,23 @@ pub(super) async fn refresh(dnf: &Packages<'_>) -> Result<(), JobResult> {
 pub(super) async fn resolve(dnf: &Packages<'_>, updates: OsUpdates) -> Result<Vec<Package>, JobResult> {
     let security = if updates == OsUpdates::Security { " --security" } else { "" };
     download_upgrade(dnf, &format!("{}{security}", without_kubernetes())).await
+}
+
+/// Returns such `updates` as dnf finds if it sees only the `soaked` versions, of which there must be some.
+pub(super) async fn resolve_among(
+    dnf: &Packages<'_>,
+    updates: OsUpdates,
+    soaked: &[Package],
+) -> Result<Vec<Package>, JobResult> {
+    let security = if updates == OsUpdates::Security { " --security" } else { "" };
+    let visible = soaked.iter().map(nevra).collect::<Vec<_>>().join(",");
+    // An update whose dependency has not soaked is left out.
+    let options = format!("--setopt=*.includepkgs={visible} --setopt=best=0 {}{security}", without_kubernetes());
+    download_upgrade(dnf, &options).await
+}
+
+pub(super) async fn installed(dnf: &Packages<'_>) -> Result<Vec<Package>, JobResult> {
+    query(dnf, words("--all")).await
 }
 
 pub(super) async fn download(dnf: &Packages<'_>, versions: &[Package]) -> Result<Vec<Package>, JobResult> {

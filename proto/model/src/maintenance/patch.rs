@@ -15,6 +15,10 @@ pub const KERNEL_BOOT_FAILED: &str = "KernelBootFailed";
 /// one command-line argument.
 pub const PACKAGES_BYTES_MAX: usize = 100_000;
 
+/// The maximum number of withheld updates that a machine reports, and that a cluster stores. They only explain a
+/// problem, and each machine reports them in each automatic patch.
+pub const WITHHELD_MAX: usize = 50;
+
 /// The OS updates of one machine. It is a part of the argument of `prepare-patch` and `patch`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
@@ -27,6 +31,15 @@ pub struct Patch {
     pub canary: bool,
     /// The versions that the canary has resolved, each as `NAME:ARCHITECTURE=VERSION`.
     pub packages: Vec<String>,
+    /// Whether the machine may resolve only the versions in `soaked`.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub only_soaked: bool,
+    /// The versions that the clusters in `after` have soaked, in the form of `packages`. A package may have several.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub soaked: Vec<String>,
+    /// Whether the machine reports its installed packages, because other clusters follow its cluster.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub reports_installed: bool,
 }
 
 /// The result of `prepare-patch` or `patch`.
@@ -44,6 +57,12 @@ pub struct PatchResult {
     pub needs_reboot: bool,
     /// The release of the kernel that must run after that reboot. Empty if it is unknown.
     pub kernel: String,
+    /// The newest versions of the packages with requested updates, none of which is in [`Patch::soaked`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub withheld: Vec<String>,
+    /// The packages that were installed before the patch, if [`Patch::reports_installed`] is set.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub installed: Vec<String>,
 }
 
 /// One version of a deb or RPM package. It is displayed as `NAME:ARCHITECTURE=VERSION`.

@@ -184,7 +184,7 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         | Command::Job(JobCommand::List { .. })
         | Command::Operation(OperationCommand::List)
         | Command::Lock(LockCommand::List) => client(TABLE).cluster(true),
-        Command::Status(_) | Command::Apply(_) | Command::Operation(_) => client(NAMED),
+        Command::Status(_) | Command::Operation(_) => client(NAMED),
         Command::Node(command) => for_node(command, chosen),
         Command::Lock(LockCommand::Release(_)) => client(NAMED).cluster(true),
         Command::Completion(_) | Command::Help(_) => accepts(LOCAL, TEXT),

@@ -94,8 +94,8 @@ pub struct RolloutArgs {
     /// By default, each machine uses its own package repositories and image registry.
     #[arg(long, value_name = "FILE")]
     pub files: Option<PathBuf>,
-    /// Roll out even outside the cluster's maintenance window, and skip the health gates on its
-    /// objects
+    /// Roll out even outside the cluster's maintenance window and before the clusters that it follows,
+    /// and skip the health gates on its objects
     #[arg(long)]
     pub now: bool,
     /// Skip the etcd snapshot before the control plane changes; an upgrade then cannot be undone

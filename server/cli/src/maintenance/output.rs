@@ -155,9 +155,12 @@ pub(crate) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
         return;
     }
     let maintenance = cluster.maintenance.clone().unwrap_or_default();
+    let order = maintenance.order.unwrap_or_default();
     fields
         .section("Maintenance")
         .below("Hours", hours)
+        .below("After", order.selector)
+        .below("Soak", order.soak)
         .below("Paused", if maintenance.paused { "yes" } else { "" })
         .below("Rollout", maintenance.rollout.as_ref().map(rollout_summary).unwrap_or_default())
         .below("Cordoned", maintenance.cordoned.to_string());

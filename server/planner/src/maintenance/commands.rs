@@ -40,13 +40,15 @@ pub fn commands(
     if !inherited.is_empty() {
         return inherited;
     }
+    let mut all = Vec::from_iter(state.is_soak_outdated(cluster, now_ms).then_some(MaintenanceMove::ObserveSoak));
     let unpatched = due_patches(state, cluster, now_ms);
     if !unpatched.is_empty() {
-        return vec![command(MaintenanceMove::StartPatch(unpatched))];
+        all.push(MaintenanceMove::StartPatch(unpatched));
+    } else if let Some(plan) = plan {
+        let moves = plan.plan.moves.iter().take(MOVES_MAX);
+        all.extend(moves.filter_map(|next| explicit_move(state, cluster, plan, next, now_ms)));
     }
-    let Some(plan) = plan else { return Vec::new() };
-    let moves = plan.plan.moves.iter().take(MOVES_MAX);
-    moves.filter_map(|next| explicit_move(state, cluster, plan, next, now_ms)).map(command).collect()
+    all.into_iter().map(command).collect()
 }
 
 /// Returns the nodes whose automatic patch must start now.

@@ -61,6 +61,7 @@ impl<'a> Holders<'a> {
             Wait::Unable(at) if !self.planned.nodes[at].has_joined() => [self.of_machine(at)].into(),
             Wait::Unable(_) | Wait::Unhealthy(_) | Wait::Pods(_) | Wait::Return(_) | Wait::Job(_) => BTreeSet::new(),
             Wait::Uncordon(_) | Wait::Verify(_) | Wait::Drains(_) | Wait::KeyCheck(_) | Wait::Window => BTreeSet::new(),
+            Wait::Order => BTreeSet::new(),
             Wait::Leases | Wait::Addons | Wait::Dns | Wait::Etcd | Wait::Publication => BTreeSet::new(),
             Wait::VirtualIp | Wait::Snapshot | Wait::Settings | Wait::Sync => BTreeSet::new(),
         };

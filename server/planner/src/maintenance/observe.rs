@@ -85,7 +85,7 @@ pub(super) fn view_of(state: &State, cluster: &Cluster, nodes: &[&Node], now_ms:
     let pools = state.pool_usage(cluster).into_iter().zip(&cluster.spec.pools);
     let of_cluster = [Rule::Restore, Rule::DataChanged, Rule::Pause, Rule::Window];
     View {
-        rollout: rollout_view(state, cluster, &machines),
+        rollout: rollout_view(state, cluster, &machines, now_ms),
         violations: violations(state, &of_cluster, cluster, None, now_ms),
         has_fresh_sync: record.has_fresh_sync(now_ms),
         leases_renewed: state.are_leases_renewed(cluster),
@@ -102,7 +102,7 @@ pub(super) fn view_of(state: &State, cluster: &Cluster, nodes: &[&Node], now_ms:
     }
 }
 
-fn rollout_view(state: &State, cluster: &Cluster, machines: &[NodeView]) -> Option<RolloutView> {
+fn rollout_view(state: &State, cluster: &Cluster, machines: &[NodeView], now_ms: u64) -> Option<RolloutView> {
     let (record, drift, generation) = (&cluster.maintenance, &cluster.drift, cluster.rolling_generation());
     let (rollout, stage) = record.running().zip(record.stage())?;
     let version = VersionNumbers::of(rollout.version());
@@ -123,6 +123,7 @@ fn rollout_view(state: &State, cluster: &Cluster, machines: &[NodeView]) -> Opti
         },
         stage,
         overrides: rollout.overrides(),
+        awaits_order: state.order_blocker(cluster, now_ms).is_some(),
         workers_overlap: state.may_workers_rotate_early(cluster),
         has_unready_addon: record.gate.addons.is_some(),
         has_node_ahead: match rollout.rotation {

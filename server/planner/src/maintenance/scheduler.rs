@@ -213,6 +213,7 @@ impl<'a> Scheduler<'a> {
         self.wait(match rule {
             Rule::Restore | Rule::DataChanged | Rule::Pause => Wait::Paused,
             Rule::Window => Wait::Window,
+            Rule::Order => Wait::Order,
             Rule::Concurrency | Rule::Budget if !machine.is_control_plane() => Wait::Budget(machine.pool),
             Rule::Concurrency | Rule::Budget | Rule::Exclusion | Rule::Quorum => Wait::ControlPlanes(at),
             Rule::LastNode => Wait::LastNode(at),

@@ -89,6 +89,7 @@ impl<'a> Steps<'a> {
         }
         for operation in &operations {
             steps.end_groups_without_canary(operation);
+            steps.end_unsoaked_groups(operation);
             steps.tolerate_failures(operation);
             steps.choose_canaries(operation);
         }
@@ -154,6 +155,19 @@ impl<'a> Steps<'a> {
             let has_begun = target.progress != StepProgress::Queued && target.step().is_some_and(is_disruptive);
             if let Some(canary) = lost.get(&target.group).filter(|_| target.outcome.is_none() && !has_begun) {
                 self.left_out.insert((operation.number, id.clone()), msg::canary_failed(canary));
+            }
+        }
+    }
+
+    /// Leaves out the nodes of an automatic patch that have not begun, once their versions no longer count as soaked.
+    /// A wait could last for ever, and would hold back the next patch.
+    fn end_unsoaked_groups(&mut self, operation: &Operation) {
+        for (index, group) in operation.groups.iter().enumerate() {
+            let Some(why) = self.state.why_patch_is_unsoaked(operation, group, self.now_ms) else { continue };
+            for (id, target) in operation.targets.iter().filter(|(_, it)| it.group == index && it.outcome.is_none()) {
+                if target.progress == StepProgress::Queued || !target.step().is_some_and(is_disruptive) {
+                    self.left_out.insert((operation.number, id.clone()), why.clone());
+                }
             }
         }
     }

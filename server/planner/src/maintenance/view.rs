@@ -83,6 +83,8 @@ pub struct RolloutView {
     pub has_unready_addon: bool,
     /// Whether a node runs a later configuration than the records know, which stops the rollout.
     pub has_node_ahead: bool,
+    /// Whether the rollout is an upgrade that [`Rule::Order`] holds back.
+    pub awaits_order: bool,
     /// Whether the rollout is about to switch nodes to a virtual IP that is not configured on all
     /// control planes yet.
     pub awaits_virtual_ip: bool,
@@ -327,6 +329,8 @@ pub enum Wait {
     Paused,
     /// The current time is outside the cluster's maintenance windows.
     Window,
+    /// The clusters that this one follows have not soaked the upgrade's version.
+    Order,
     /// The machine's removal is waiting for a safety check, for etcd or for the API server.
     Removal(usize),
     /// The machine's agent cannot run an upgrade or reboot job now.

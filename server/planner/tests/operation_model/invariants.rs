@@ -28,6 +28,8 @@ pub(super) enum Invariant {
     Pause,
     /// Nothing disruptive starts while the maintenance window is closed.
     Window,
+    /// An upgrade disrupts no further node unless staging has run its version, healthy, for the soak time.
+    Order,
     /// At most `maxUnavailable` nodes of a pool are in maintenance at once.
     Concurrency,
     /// No available worker is drained or loses its power while `maxUnavailable` workers are unavailable.
@@ -99,6 +101,9 @@ pub(super) struct Memory {
     /// Whether the fleet was restored, and the user has neither resumed the cluster nor applied its file.
     pub(super) is_outdated: bool,
     pub(super) is_window_closed: bool,
+    pub(super) follows_staging: bool,
+    /// Since when staging has been healthy, and has run the next version.
+    pub(super) staging_upgraded_ms: Option<u64>,
     pub(super) has_changed_data: bool,
     pub(super) is_restoring: bool,
     pub(super) rollout_ignores_window: bool,
@@ -343,6 +348,9 @@ impl Model {
         let is_repair = purpose == Purpose::Reboot || (purpose == Purpose::Remove && machine.is_control_plane);
         let takes_nothing = is_repair && !machine.is_ready();
         self.check_start(if takes_nothing { &[] } else { &checks }, waived, &what);
+        if purpose == Purpose::Update && is_new {
+            self.check_order(&what);
+        }
         let removal = self.node(at).and_then(|node| node.maintenance.removal.as_ref());
         if purpose == Purpose::Remove && removal.is_some_and(|removal| removal.is_reinstall) {
             self.check_reinstall(at, &what);
@@ -384,6 +392,9 @@ impl Model {
             waived.extend([Invariant::Concurrency, Invariant::Domain]);
         }
         self.check_start(&checks, &waived, &what);
+        if matches!(job.kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane) {
+            self.check_order(&what);
+        }
         let memory = &mut self.memory.nodes[at];
         memory.is_leaving |= matches!(job.kind, JobKind::LeaveControlPlane | JobKind::Decommission);
     }

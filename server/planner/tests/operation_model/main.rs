@@ -15,6 +15,7 @@ mod conflicts;
 mod deadlocks;
 mod invariants;
 mod leader;
+mod order;
 mod pairs;
 mod power;
 mod printed;
@@ -47,6 +48,7 @@ use self::ca_rotation::Trust;
 use self::cluster::{Certificates, ClusterFile, Data, Disk, Fault, Machine};
 use self::invariants::{Invariant, Memory, Urgency};
 use self::leader::Batches;
+use self::order::Staging;
 use self::storage::Storage;
 use self::user::{Delivery, Edit, Op, operations};
 

@@ -44,6 +44,7 @@ impl Model {
         let is_printed = match op {
             // Neither is a command of Muster: time passes, and the message shows kubectl's.
             Op::OpenWindow | Op::Rewrite => true,
+            Op::Follow(_) => printed.contains("the clusters env=staging"),
             Op::AcceptData => printed.contains("muster cluster accept-data"),
             Op::RotateCa(Mode::Compromised) => printed.contains("--compromised"),
             Op::RotateCa(_) => printed.contains("muster cluster rotate-ca"),

@@ -81,6 +81,7 @@ impl Model {
         let holds_joins = cluster.restore.as_ref().is_some_and(|it| it.holds_joins);
         let mut all = vec![
             (self.memory.is_window_closed, Op::OpenWindow),
+            (self.memory.follows_staging && cluster.maintenance.running().is_some(), Op::Follow(Staging::Upgraded)),
             (cluster.has_changed_data(), Op::AcceptData),
             (self.world.state.why_keys_are_stale(cluster).is_some(), Op::RotateCa(Mode::Compromised)),
             (cluster.pki.rotation.is_some(), Op::RotateCa(Mode::Unspecified)),

@@ -21,6 +21,7 @@ fn case(rule: Rule) -> (Invariant, Vec<Op>) {
         Rule::DataChanged => (Invariant::DataChanged, vec![renew, Op::ChangeData]),
         Rule::Pause => (Invariant::Pause, vec![Op::Pause, reboot(WORKER)]),
         Rule::Window => (Invariant::Window, vec![Op::CloseWindow, Op::LoseCa(0)]),
+        Rule::Order => (Invariant::Order, vec![Op::Follow(Staging::Outdated), Op::Upgrade(Urgency::Normal)]),
         Rule::Concurrency => {
             let remove = |at| Op::Remove(at, Urgency::Normal);
             (Invariant::Concurrency, vec![not_ready(WORKER), not_ready(WORKER + 1), remove(WORKER), remove(WORKER + 1)])

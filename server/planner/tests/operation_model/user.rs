@@ -29,10 +29,11 @@ use muster_state::{
 use super::agent::DISK;
 use super::ca_rotation::rotations;
 use super::cluster::new_key;
+use super::order::{after_staging, ordered_upgrades};
 use super::*;
 use muster_server::maintenance::generations::{self, Observed};
 
-const NEXT_VERSION: &str = "v1.36.3";
+pub(super) const NEXT_VERSION: &str = "v1.36.3";
 const OS_IMAGE: &str = "debian";
 /// A maintenance window that no history reaches: the model's clock starts on a Thursday.
 const LATER_WINDOW: &str = "Tue 00:00-01:00";
@@ -118,6 +119,8 @@ pub(super) enum Op {
     CancelOperation,
     CloseWindow,
     OpenWindow,
+    /// Makes the cluster follow a staging cluster, and brings that into this state.
+    Follow(Staging),
     /// Raises the workers' `maxUnavailable` to 2, and their `maxFailed` to 1.
     RelaxLimits,
     /// Labels the machines with their [`RACKS`], and makes that label the `maintenanceDomain`.
@@ -221,6 +224,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         .chain(failures_and_repairs(worker))
         .chain(gated_operations(worker))
         .chain(rotations())
+        .chain(ordered_upgrades())
         .collect()
 }
 
@@ -327,6 +331,7 @@ impl Model {
             Op::Cancel => self.request(cancellation(&self.world.state, &cluster), |_| {}),
             Op::CancelOperation => self.cancel_operation(),
             Op::CloseWindow | Op::OpenWindow => self.memory.is_window_closed = matches!(op, Op::CloseWindow),
+            Op::Follow(staging) => self.follow(staging),
             Op::RelaxLimits => self.memory.budget = 2,
             Op::SetDomains => self.memory.has_domains = true,
             Op::SetGate => self.storage.has_gate = true,
@@ -367,6 +372,7 @@ impl Model {
     pub(super) fn configure(&mut self) {
         let (spec, memory) = (&mut self.world.state.clusters.get_mut(&self.world.cluster).unwrap().spec, &self.memory);
         spec.maintenance = Vec::from_iter(memory.is_window_closed.then(|| LATER_WINDOW.to_owned()));
+        spec.after = memory.follows_staging.then(after_staging);
         let labels = [(OTHER_POOL.to_owned(), String::new())].into();
         spec.pools.resize(3, Pool { labels, ..Pool::new(OTHER_POOL, Role::Worker) });
         spec.pools.iter_mut().for_each(|pool| pool.nodes.clear());

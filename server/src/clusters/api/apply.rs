@@ -112,6 +112,9 @@ pub(crate) async fn run(
         request.scope.check_labels(&cluster.spec, spec).map_err(ProposeError::Refused)?;
     }
     spec::check_cross_field(spec, cluster.initialised.then_some(&cluster.spec))?;
+    // A dry run must not reveal more about other clusters than the state machine does.
+    let may_follow = server.store.read(|state| state.check_order_scope(&request.scope, &cluster.id, spec));
+    may_follow.map_err(ProposeError::Refused)?;
     let mut addons = match params.addons.take() {
         None => AddonPlan::default(),
         Some(addons) if params.is_preview => AddonPlan::preview(&cluster, &addons),

@@ -49,16 +49,20 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
 }
 
 fn patch(
-    WirePatch { packages, has_downloads, has_other_updates, needs_reboot, kernel }: WirePatch,
+    WirePatch { packages, has_downloads, has_other_updates, needs_reboot, kernel, mut withheld, installed }: WirePatch,
 ) -> Box<PatchResult> {
     // The state machine fails the node for any invalid list, so the log needs only a short one.
     let packages = if Package::parse_all(&packages).is_some() { packages } else { vec![String::new()] };
+    let valid = |all: Vec<String>| if Package::parse_all(&all).is_some() { all } else { Vec::new() };
+    withheld.truncate(muster_model::maintenance::patch::WITHHELD_MAX);
     Box::new(PatchResult {
         packages,
         has_downloads,
         has_other_updates,
         needs_reboot,
         kernel: clip_to(&kernel, CLAIM_MAX),
+        withheld: valid(withheld),
+        installed: valid(installed),
     })
 }
 

@@ -52,6 +52,7 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<Problem> {
         let fix = fix!["nothing begins before" => "muster cluster resume {name}"];
         all.push(Problem::of(Kind::Delayed, "maintenance is paused").with_fix(fix));
     }
+    all.extend(crate::maintenance::order::plan_warning(cluster, request));
     if !request.options.ignores_window && !cluster.spec.maintenance.is_empty() {
         let now = if cluster.spec.is_in_maintenance_window(inputs.now_ms) { "" } else { ", currently closed" };
         let hours = cluster.spec.maintenance.join(", ");

@@ -85,7 +85,10 @@ impl Action {
             Command::RenewCertificates(it) => {
                 msg::cluster_with_options(&cluster(&it.cluster), &it.force.then(msg::forced))
             }
-            Command::StartRollout(it) => msg::upgrade_target(&cluster(&it.cluster), &it.describe()),
+            Command::StartRollout(it) => {
+                let target = msg::upgrade_target(&cluster(&it.cluster), &it.describe());
+                it.note_overridden_order(state, &state.clusters.get(&it.cluster)?.spec, target)
+            }
             Command::ControlMaintenance(it) => msg::action_on_cluster(&it.action, &cluster(&it.cluster)),
             Command::MaintainNodes(it) => it.describe(state),
             Command::RotateClusterCa(it) => it.describe(&cluster(&it.cluster)),

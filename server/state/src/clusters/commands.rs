@@ -53,6 +53,7 @@ impl DeleteCluster {
         state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
         state.clusters.remove(&id);
         state.operations.remove(&id);
+        state.update_followed_clusters();
         sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);
         state.index.bootstrap_tokens.prune(&state.bootstrap_tokens);
         // Revoke instead of deleting, so that a machine with such a token gets a specific error.

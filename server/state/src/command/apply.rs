@@ -87,6 +87,7 @@ impl State {
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
             self.track_drain_suspensions();
+            self.track_soaks();
             self.track_stopwatches();
             self.discard_outdated_readings();
             self.settle_operations(request, last_operation);
@@ -125,6 +126,7 @@ impl State {
         self.now_ms = self.now_ms.max(now_ms);
         let reply = command.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
         self.track_drain_suspensions();
+        self.track_soaks();
         self.track_stopwatches();
         self.discard_outdated_readings();
         self.settle_operations(None, self.last_operation);

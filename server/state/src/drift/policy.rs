@@ -3,7 +3,7 @@
 use super::lacks_ca;
 use crate::{
     State,
-    conflict::NewWork,
+    conflict::{NewWork, OpenWork},
     maintenance::policy::TaskNeed,
     record::{Cluster, JobKind, Node},
 };
@@ -11,7 +11,13 @@ use crate::{
 impl State {
     /// Returns the need for the job that restores a CA which kubeadm has dropped from a control plane's kubeconfigs.
     pub(crate) fn ca_repair_need<'a>(cluster: &Cluster, node: &'a Node) -> Option<TaskNeed<'a>> {
-        (node.needs_ca_repair() && NewWork::CaRepair.may_start(cluster, Some(node)))
+        // An upgrade may wait for other clusters for days, and no repair must wait for that.
+        let yields = |open: OpenWork| {
+            open == OpenWork::Upgrade
+                && cluster.has_unstarted_ordered_upgrade()
+                && !OpenWork::Removal.is_open(cluster, Some(node))
+        };
+        (node.needs_ca_repair() && NewWork::CaRepair.holder(cluster, Some(node)).is_none_or(yields))
             .then(|| TaskNeed { previous: node.failed_job(JobKind::ReconcileControlPlane), ..TaskNeed::default() })
     }
 }

@@ -94,6 +94,9 @@ impl State {
         {
             let resolved = input.patch.as_ref().filter(|_| !patch.canary);
             patch.packages = resolved.map(|resolved| resolved.packages.clone()).unwrap_or_default();
+            if let Some(cluster) = self.cluster_of(node) {
+                self.add_order_to_patch(cluster, operation, patch);
+            }
             target.files.clone_from(&input.files);
             target.software = (!input.files.is_empty()).then_some(SoftwareSource::Bundle);
         }

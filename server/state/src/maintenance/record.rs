@@ -20,6 +20,7 @@ use crate::{
     ca_rotation::record::{RotationOptions, RotationPass},
     message::Message,
     operation::{Kind, steps::CycleWork},
+    order::record::{Soak, WithheldUpdate},
     record::JobKind,
 };
 
@@ -73,6 +74,12 @@ pub struct ClusterMaintenance {
     /// When Muster last started a patch for the pools' `osUpdates`.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub patched_ms: u64,
+    /// How long the cluster has run its versions. `None` unless another cluster follows it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub soak: Option<Box<Soak>>,
+    /// The updates that the cluster's `after` withholds from automatic patches, by `NAME:ARCHITECTURE`.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub withheld: BTreeMap<String, WithheldUpdate>,
     /// The last duration of each step that the cluster has completed.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub history: Vec<super::history::Timing>,
@@ -176,7 +183,7 @@ pub struct Position {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RolloutOptions {
-    /// Whether the rollout also runs outside the cluster's maintenance windows.
+    /// Whether the rollout also runs outside the cluster's maintenance windows, and regardless of its `after`.
     pub ignores_window: bool,
     /// Whether a user has asked with `--now` not to wait for the gates on the cluster's objects.
     #[serde(default, skip_serializing_if = "crate::is_default")]

@@ -16,11 +16,11 @@ use crate::operations::{assert_failed, cancel, newest, outcome, retry};
 
 pub(super) const LIBC: &str = "libc6:amd64=2.41-2";
 
-fn patch(machines: &[u8]) -> MaintainNodes {
+pub(super) fn patch(machines: &[u8]) -> MaintainNodes {
     MaintainNodes { nodes: machines.iter().map(|it| id(*it)).collect(), ..ask(NodeAction::Patch, &id(1)) }
 }
 
-fn result(result: PatchResult) -> JobOutcome {
+pub(super) fn result(result: PatchResult) -> JobOutcome {
     JobOutcome::Succeeded {
         members: None,
         observation: None,

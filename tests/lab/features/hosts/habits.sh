@@ -78,7 +78,9 @@ checks() { findings "$1" | jq -r '.check + if .fatal then "!" else "" end' | sor
 inspect() { muster node inspect "$1" >/dev/null && checks "$1"; }                            # NODE
 # Runs the commands in the fixes of a node's findings, as they are printed.
 run_fixes() { # NODE CHECK-PATTERN
-  findings "$1" | jq -r --arg checks "$2" 'select(.check | test($checks)) | .fix | split("`")[1]' | sort -u | tee /dev/stderr | node exec "$1" sh -e >/dev/null
+  local commands
+  commands=$(findings "$1" | jq -r --arg checks "$2" 'select(.check | test($checks)) | .fix | split("`")[1]' | sort -u)
+  node exec "$1" sh -exc "$commands"
 }
 set_apt_option() { echo "$1 \"$2\";" | node exec n2 tee -a /etc/apt/apt.conf.d/99lab >/dev/null; } # NAME VALUE
 

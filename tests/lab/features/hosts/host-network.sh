@@ -259,20 +259,23 @@ test_port() {
   # Prints the port's name, its MAC address and an offload.
   properties() {
     local name
-    name=$(node exec n2 ip -brief link show type macvlan | cut -d@ -f1)
+    name=$(node exec n2 ip -brief link show | grep 52:54:02 | cut -d@ -f1)
     echo "$name $(attributes "$name" address) $(node exec n2 ethtool --show-features "$name" | awk '/^generic-receive-offload/ { print $2 }')"
   }
   reported_macs() { muster get nodes -o json | jq -r '.items[].facts | select(.hostname == "n2").macs[]' | grep 52:54:02; }
-  in_lab ip link add link br0 name eth1 address "$original" netns muster-lab-n2 type macvlan
-  edit "$port"' = { match: { driver: "macvlan" }, "set-name": "lan0", macaddress: "'$other'", "generic-receive-offload": false, optional: true,
+  in_lab ip link add to-storage up master br0 type veth peer name eth1 address "$original" netns muster-lab-n2
+  edit "$port"' = { match: { macaddress: "'$original'", driver: "veth" }, "set-name": "lan0", macaddress: "'$other'", "large-receive-offload": true }'
+  check_fails "an offload that the driver lacks stops the rollout" roll_out
+  check_output 'the port lan0 does not accept on for large-receive-offload'
+  edit "$port"' |= del(."large-receive-offload") + { "generic-receive-offload": true, optional: true,
     addresses: ["198.51.100.12/24"], routes: [{ to: "203.0.113.128/25", via: "198.51.100.99" }] }'
   check_fails "a renamed port with a wrong gateway stops the rollout" roll_out
   check_output 'the gateway 198.51.100.99 does not answer on lan0' 'has its previous settings'
-  check "the port has its previous properties" "$(properties)" "eth1 $original on"
+  check "the port has its previous properties" "$(properties)" "eth1 $original off"
 
   edit "$port"' |= (del(.macaddress) | .routes = [{ to: "203.0.113.128/25", "advertised-mss": 1300 }])'
   check_succeeds "a name and an offload are rolled out" roll_out
-  check "the port has them" "$(properties)" "lan0 $original off"
+  check "the port has them" "$(properties)" "lan0 $original on"
   check "its route has the MSS" "$(count 'dev lan0 .* advmss 1300' node exec n2 ip route)" 1
   check "a boot does not wait for it" "$(count 'Required For Online: no' node exec n2 networkctl status lan0)" 1
   # The lab's machines run no udev, so its test mode stands for a boot.
@@ -283,12 +286,12 @@ test_port() {
 
   edit "$port.macaddress = \"$other\""
   check_succeeds "a MAC address is rolled out" roll_out
-  check "the port has it" "$(properties)" "lan0 $other off"
+  check "the port has it" "$(properties)" "lan0 $other on"
   node exec n2 systemctl restart muster-agent
   check_eventually 30 "a new agent identifies the machine by the original" "$original" reported_macs
 
   revert
-  check "without them in the cluster file, the port has its original properties" "$(properties)" "eth1 $original on"
+  check "without them in the cluster file, the port has its original properties" "$(properties)" "eth1 $original off"
   check "and no address" "$(count 198.51.100.12 node exec n2 ip address)" 0
   node exec n2 ip link delete eth1
 }

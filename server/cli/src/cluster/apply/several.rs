@@ -1,6 +1,7 @@
 //! Applies the files of several clusters. Each is first sent as a dry run, so that nothing changes unless
 //! the servers accept all of them.
 
+use muster_model::ClusterSpec;
 use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse};
 
 use super::{Applied, Prepared, check_not_deferred, prepare, send};
@@ -13,6 +14,7 @@ use crate::exit::{Exit, Failure};
 use crate::maintenance::output::rollout_plan;
 use crate::maintenance::rollout;
 use crate::selection::change::{self, Change, Options, Plan, PlanVerdict, Submitted, Until};
+use crate::show;
 
 pub(super) async fn run(
     inputs: Vec<Input>,
@@ -23,6 +25,7 @@ pub(super) async fn run(
     if args.resource_version.is_some() {
         return Err(Failure::new(Exit::Usage, "--resource-version needs a single file with a single cluster"));
     }
+    check_order(&inputs, session).await?;
     let apply = Apply { args, release_files: rollout::read_files_option(&args.rollout, console)? };
     let until = match (args.dry_run, args.wait) {
         (true, _) => Until::Planned,
@@ -31,6 +34,22 @@ pub(super) async fn run(
     };
     let targets = inputs.into_iter().map(|input| (input.spec.name.clone(), input)).collect();
     Box::pin(change::run(&apply, targets, Options { until, yes: args.yes }, session, console)).await
+}
+
+/// Fails if the files would close a cycle of `after` at any point of their submission. Each dry run sees only its own
+/// file.
+async fn check_order(inputs: &[Input], session: &Session) -> Result<(), Failure> {
+    let mut fleet: Vec<ClusterSpec> = session.clusters("").await?.iter().map(show::spec).collect();
+    for Input { spec, .. } in inputs {
+        if spec.closes_order_cycle(fleet.iter()) {
+            let message = format!("nothing was changed, because {} would follow itself through `after`", spec.name);
+            let next = "change the labels or an `after`; to reverse an order, first apply the file that loses `after`";
+            return Err(Failure::new(Exit::Invalid, message).with_next(next));
+        }
+        fleet.retain(|stored| stored.name != spec.name);
+        fleet.push(spec.clone());
+    }
+    Ok(())
 }
 
 struct Apply<'a> {

@@ -53,6 +53,10 @@ impl<'a> Scheduler<'a> {
         if rollout.has_node_ahead {
             self.wait(Wait::NodeAhead);
             return None;
+        } else if rollout.awaits_order && self.machines().any(|(_, it)| it.needs != Default::default()) {
+            // The downloads and the snapshot wait too, because they would be days old.
+            self.wait(Wait::Order);
+            return None;
         }
         let (earlier, rest) = rollout.passes.split_at(rollout.passes.partition_point(|(it, _)| *it < rollout.stage));
         for (_, pass) in earlier.iter().filter(|(_, pass)| pass.includes_late_nodes) {

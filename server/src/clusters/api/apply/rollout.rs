@@ -79,6 +79,7 @@ pub(super) async fn plan(
         return Ok(None);
     }
     let is_running = start.is_running(&cluster);
+    let continues_upgrade = is_running && cluster.maintenance.running().is_some_and(|it| !it.releases.is_empty());
     let plan = if is_preview {
         let now_ms = server.store.now_ms();
         let mut plan = server.store.read(|state| rollout_plan::plan(state, &cluster, &start, now_ms));
@@ -93,7 +94,9 @@ pub(super) async fn plan(
         return Ok(None);
     }
     start.from.clone_from(&plan.from);
-    start.options.ignores_window |= !plan.disruptive && !plan.unchanged;
+    // The option also overrides the order of an upgrade, which only a user may do.
+    let is_upgrade = continues_upgrade || !start.releases.is_empty();
+    start.options.ignores_window |= !plan.disruptive && !plan.unchanged && !is_upgrade;
     let plan = api::render(plan, &start);
     command.rollout = Some(start);
     Ok(Some(plan))

@@ -123,6 +123,7 @@ impl CreateCluster {
             pki: Box::default(),
         };
         state.clusters.insert(id.clone(), cluster);
+        state.update_followed_clusters();
         state.event(false, Reason::ClusterCreated, message, Some(id.clone()), None);
         state.changes.push(Change::Cluster(id.clone()));
         state.store_node_tokens(&id, self.tokens, context);
@@ -168,6 +169,7 @@ impl CreateCluster {
             return Err(Refusal::Exists { kind: "cluster".into(), name: spec.name.clone() });
         }
         state.check_virtual_ip_is_free(spec)?;
+        state.check_order(spec)?;
         if state.clusters.len() >= limits::CLUSTERS_MAX {
             return Err(Refusal::full("clusters", limits::CLUSTERS_MAX));
         }

@@ -60,7 +60,9 @@ impl UpdateCluster {
     /// the path.
     pub(crate) fn describe(&self, state: &State, name: &str) -> crate::Message {
         let target = match &self.rollout {
-            Some(rollout) => msg::upgrade_target(&name, &rollout.describe()),
+            Some(rollout) => {
+                rollout.note_overridden_order(state, &self.spec, msg::upgrade_target(&name, &rollout.describe()))
+            }
             None => msg::cluster(&name),
         };
         let Some(cluster) = state.clusters.get(&self.id) else { return target };
@@ -121,6 +123,7 @@ impl UpdateCluster {
             cluster.former_virtual_ips = virtual_ips;
             cluster.configuration = configuration;
             let gone = removed_node_names(&cluster.spec, &spec);
+            let changes_order = cluster.spec.labels != spec.labels || cluster.spec.after != spec.after;
             cluster.spec = spec;
             cluster.revision += 1;
             let text = msg::cluster_updated(&cluster.spec.name, &cluster.revision);
@@ -129,6 +132,9 @@ impl UpdateCluster {
             state.reopen_failed_preflights(&id);
             correct_queue(state);
             state.touch_cluster(&id);
+            if changes_order {
+                state.update_followed_clusters();
+            }
         }
         withdrawn.iter().for_each(|node| state.withdraw_move(&id, node));
         rollout.into_iter().for_each(|rollout| rollout.start(state, context.now_ms));
@@ -238,6 +244,7 @@ impl UpdateCluster {
         let before = state.settings_of(&Owner::ClusterFile(self.id.clone()));
         check_auditable(&before, &of_cluster_file(&self.spec, [desired].into_iter()), limits::CLUSTER_GRANTS_MAX)?;
         state.check_virtual_ip_is_free(&self.spec)?;
+        state.check_order(&self.spec)?;
         check_immutable_fields(&cluster.spec, &self.spec, cluster.initialised)?;
         check_node_addresses(state, cluster, &self.spec)?;
         for node in state.nodes_of(&self.id) {

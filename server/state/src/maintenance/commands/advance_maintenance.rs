@@ -102,6 +102,8 @@ pub enum MaintenanceMove {
     InheritCycle(NodeId),
     /// These nodes get the OS updates of their pools.
     StartPatch(BTreeSet<NodeId>),
+    /// The record of a cluster that others follow gets the cluster's current health and version.
+    ObserveSoak,
     /// A node's removal takes a step.
     Remove {
         /// The node.
@@ -115,7 +117,7 @@ impl MaintenanceMove {
     /// Returns the node that the move concerns, if any.
     pub const fn node(&self) -> Option<&NodeId> {
         match self {
-            Self::EnterStage(_) | Self::EndRun | Self::StartPatch(_) => None,
+            Self::EnterStage(_) | Self::EndRun | Self::StartPatch(_) | Self::ObserveSoak => None,
             Self::StartTask { node, .. } | Self::StartStep { node, .. } | Self::LeaveOut { node, .. } => Some(node),
             Self::StartJob { node, .. } | Self::StartCycle { node, .. } | Self::Remove { node, .. } => Some(node),
             Self::DrainAgain(node) | Self::Return(node) | Self::LeaveBehind(node) | Self::InheritCycle(node) => {
@@ -170,6 +172,11 @@ impl AdvanceMaintenance {
             MaintenanceMove::StartStep { node, kind } => state.start_step_job(id, &node, kind)?,
             MaintenanceMove::LeaveOut { operation, node, why } => state.leave_out(id, operation, &node, why)?,
             MaintenanceMove::StartPatch(nodes) => state.start_automatic_patch(id, &nodes)?,
+            MaintenanceMove::ObserveSoak => {
+                // This is no progress, so it must not hide stalled work.
+                state.observe_soak(id);
+                return Ok(());
+            }
             MaintenanceMove::Remove { node, step } => state.advance_removal(id, &node, step, context)?,
         }
         // The moves of a batch have one timestamp, and a change of the cluster settles all its operations.
@@ -371,10 +378,14 @@ fn start_cycle(state: &mut State, cluster_id: &ClusterId, id: &NodeId, purpose: 
             require(
                 cluster.needs_of(node).contains(JobKind::UpdateKubelet) && state.are_control_planes_updated(cluster),
             )?;
+            require(state.order_blocker(cluster, now_ms).is_none())?;
             rollout.overrides()
         }
         _ => return require(false),
     };
+    if let Some(patch) = state.pending_patch(node).filter(|_| purpose == Purpose::Operation(Kind::Patch)) {
+        require(patch.group_of(id).is_none_or(|group| state.why_patch_is_unsoaked(patch, group, now_ms).is_none()))?;
+    }
     if let Some(blocker) = state.blocker(node, Disruption::Evict, overrides, now_ms) {
         return Err(blocker.refusal(node));
     }

@@ -40,6 +40,8 @@ impl State {
     /// Records the end of a `prepare-patch` job. A node that has nothing to install is done.
     pub(crate) fn record_patch_download(&mut self, job: &Job, result: &PatchResult) -> Option<()> {
         let request = job.argument().update_target()?.patch.as_ref()?;
+        let patch = self.operation(request.operation)?;
+        let unsoaked = self.first_unsoaked(patch, &result.packages, self.now_ms);
         let operation = self.operation_at_step(&job.node, OperationStep::Job(job.kind));
         let operation = operation.filter(|operation| operation.number == request.operation)?;
         let target = operation.targets.get_mut(&job.node)?;
@@ -52,6 +54,8 @@ impl State {
         }
         if Package::parse_all(&result.packages).is_none() {
             target.outcome = Some(Outcome::Failed(msg::patch_packages_invalid()));
+        } else if let Some(package) = unsoaked {
+            target.outcome = Some(Outcome::Failed(msg::package_not_soaked(package)));
         } else if result.has_other_updates && !request.canary {
             operation.move_to_successor(&job.node)?;
         } else {
@@ -64,6 +68,7 @@ impl State {
             target.outcome = (!has_work).then(|| Outcome::Succeeded(msg::nothing_to_patch()));
         }
         let cluster = operation.cluster.clone();
+        self.record_package_report(&cluster, request.operation, result);
         self.record_maintenance_progress(&cluster);
         Some(())
     }
@@ -105,9 +110,12 @@ impl State {
             self.nodes_of(id).filter(|it| nodes.contains(&it.id) && self.may_patch_automatically(cluster, it)).count();
         require(!nodes.is_empty() && allowed == nodes.len())?;
         require(self.may_drain_automatically(cluster, self.now_ms))?;
+        let is_ordered = cluster.spec.after.is_some();
         self.request_patch(nodes, None, &DrainOptions::default());
         if let Some(operation) = self.operation_mut(id, self.last_operation) {
             operation.is_automatic = true;
+            // No other cluster has soaked the runtime of a replaced bundle.
+            operation.groups.iter_mut().filter(|_| is_ordered).for_each(|group| group.input.files.clear());
         }
         self.cluster_mut(id)?.maintenance.patched_ms = self.now_ms;
         self.event(false, Reason::MaintenanceRequested, msg::automatic_patch(&nodes.len()), Some(id.clone()), None);

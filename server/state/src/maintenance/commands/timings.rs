@@ -89,7 +89,7 @@ impl State {
         }
     }
 
-    /// Checks whether a pause or a closed window holds back the rollout, and the work that had begun has ended.
+    /// Checks whether a pause, a window or the order holds back the rollout, and the work that had begun has ended.
     fn is_rollout_held(&self, cluster: &Cluster) -> bool {
         let overrides = cluster.maintenance.running().map_or(&[][..], |rollout| rollout.overrides());
         let mut of_cluster = rules(Disruption::Evict, overrides)
@@ -97,7 +97,8 @@ impl State {
         let is_updating = |cycle: &Cycle| cycle.purpose == Purpose::Update && cycle.suspended_ms.is_none();
         let is_busy =
             |node: &Node| node.maintenance_job().is_some() || node.maintenance.cycle.as_ref().is_some_and(is_updating);
-        of_cluster.any(|rule| self.violation(rule, cluster, None, self.now_ms).is_some())
+        let awaits_order = self.order_blocker(cluster, self.now_ms).is_some();
+        (awaits_order || of_cluster.any(|rule| self.violation(rule, cluster, None, self.now_ms).is_some()))
             && !self.active_nodes_of(&cluster.id).any(is_busy)
     }
 }

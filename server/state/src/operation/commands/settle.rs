@@ -131,6 +131,7 @@ impl State {
         let operation = self.operations.get_mut(id)?.get_mut(at)?;
         operation.targets.extend(ended);
         let outcome = outcome.or_else(|| may_end.then(|| outcome_of_targets(operation)).flatten())?;
+        self.record_patch_end(id, number, &outcome);
         self.end_operations(id, |it| it.number == number, &outcome);
         Some(())
     }

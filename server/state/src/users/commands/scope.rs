@@ -31,6 +31,11 @@ impl State {
         if scope.is_fleet() {
             return Ok(());
         }
+        if let Command::UpdateCluster(update) = command
+            && scope.includes(Some(&update.id))
+        {
+            self.check_order_scope(scope, &update.id, &update.spec)?;
+        }
         let cluster = |id: &ClusterId| scope.includes(Some(id));
         // The command itself reports or skips a node that no longer exists.
         let node = |id: &NodeId| self.nodes.get(id).is_none_or(|node| scope.includes_node(self, node));

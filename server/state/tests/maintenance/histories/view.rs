@@ -103,6 +103,7 @@ impl Cluster {
             overrides: &[],
             has_unready_addon: false,
             has_node_ahead: false,
+            awaits_order: false,
             awaits_virtual_ip: false,
             etcd: if self.etcd == Etcd::Old && self.has_etcd_step { Etcd::OldAndListed } else { self.etcd },
             has_snapshot: self.has_snapshot,

@@ -5,7 +5,7 @@ use muster_model::job::{JobArgument, UndrainedReboot};
 use super::require;
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
-    disruption::Override,
+    disruption::{Disruption, Override},
     maintenance::{
         Progress,
         policy::REPAIR_OVERRIDES,
@@ -104,5 +104,6 @@ fn check(
     let cleared = cluster.key_clearance(node, now_ms).map_or(&[][..], |clearance| &clearance.keys);
     let keeps_data_readable = kind != JobKind::UpdateControlPlane
         || (!cluster.needs_key_check(node, now_ms) && target.cleared_keys == cleared);
-    (needs.contains(kind) && is_in_order && keeps_data_readable).then(|| rollout.overrides())
+    let has_soaked = Disruption::of(kind).is_none() || state.order_blocker(cluster, now_ms).is_none();
+    (needs.contains(kind) && is_in_order && keeps_data_readable && has_soaked).then(|| rollout.overrides())
 }
