@@ -29,8 +29,16 @@ const FILES: [&str; 16] = [
 
 /// The large fields of messages that a cluster file can repeat. A request can hold 100,000 empty pools,
 /// which would otherwise take 200 MiB to decode.
-const BOXED: [&str; 7] =
-    ["Pool.drain", "Pool.host", "Pool.install", "Pool.match", "NamedNode.disk", "NamedNode.host", "NamedNode.match"];
+const BOXED: [&str; 8] = [
+    "Pool.drain",
+    "Pool.health_gate",
+    "Pool.host",
+    "Pool.install",
+    "Pool.match",
+    "NamedNode.disk",
+    "NamedNode.host",
+    "NamedNode.match",
+];
 
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.

@@ -115,7 +115,9 @@ fn assert_current(path: &str, header: &str, roots: &[(&str, &Value)], definition
 fn spec_proto_matches_the_cluster_file() {
     let schema = muster_model::schema::cluster_file();
     let mut spec = schema["properties"]["spec"].clone();
-    spec["properties"]["name"] = schema["properties"]["metadata"]["properties"]["name"].clone();
+    for key in ["name", "labels"] {
+        spec["properties"][key] = schema["properties"]["metadata"]["properties"][key].clone();
+    }
     // Requests carry the content of the manifests instead.
     spec["properties"].as_object_mut().unwrap().remove("manifests");
     assert_current("cluster/v1/spec.proto", SPEC_HEADER, &[("ClusterSpec", &spec)], &schema["definitions"]);

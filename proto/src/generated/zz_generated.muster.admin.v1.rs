@@ -111,6 +111,8 @@ pub mod problem {
         MaintenanceStopped = 260,
         /// An automatic patch has failed, and no later patch of its nodes has succeeded.
         PatchFailed = 265,
+        /// The order of clusters has withheld OS updates for twice the soak time.
+        UpdatesWithheld = 267,
         /// A node or a `ConfigMap` differs from the cluster file, because it was edited directly or has
         /// not been updated.
         ConfigurationMismatch = 270,
@@ -231,6 +233,7 @@ pub mod problem {
                 Self::Stuck => "Stuck",
                 Self::MaintenanceStopped => "MaintenanceStopped",
                 Self::PatchFailed => "PatchFailed",
+                Self::UpdatesWithheld => "UpdatesWithheld",
                 Self::ConfigurationMismatch => "ConfigurationMismatch",
                 Self::MaintenanceWaiting => "MaintenanceWaiting",
                 Self::BackupOld => "BackupOld",
@@ -307,6 +310,7 @@ pub mod problem {
                 "Stuck" => Some(Self::Stuck),
                 "MaintenanceStopped" => Some(Self::MaintenanceStopped),
                 "PatchFailed" => Some(Self::PatchFailed),
+                "UpdatesWithheld" => Some(Self::UpdatesWithheld),
                 "ConfigurationMismatch" => Some(Self::ConfigurationMismatch),
                 "MaintenanceWaiting" => Some(Self::MaintenanceWaiting),
                 "BackupOld" => Some(Self::BackupOld),
@@ -2082,7 +2086,7 @@ pub struct ClusterMaintenance {
     #[prost(uint32, tag = "6")]
     pub cordoned: u32,
     /// The time of the last progress. Absent if maintenance is idle, paused or only waiting for a
-    /// maintenance window.
+    /// maintenance window or for other clusters.
     #[prost(message, optional, tag = "7")]
     pub moved: ::core::option::Option<crate::Timestamp>,
     /// The automatic pauses of the cluster, most important first.
@@ -2103,6 +2107,35 @@ pub struct ClusterMaintenance {
     /// The cordons that no user has requested, or that other work waits for, up to 100.
     #[prost(message, repeated, tag = "11")]
     pub cordons: ::prost::alloc::vec::Vec<Cordon>,
+    /// For each pool whose work waits for a gate on the cluster's objects: the first failing object, or the error.
+    #[prost(string, repeated, tag = "12")]
+    pub closed_gates: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The cluster's part in the order of clusters. Absent if there is nothing to report.
+    #[prost(message, optional, tag = "13")]
+    pub order: ::core::option::Option<ClusterOrder>,
+}
+/// What a cluster has soaked for the clusters that follow it, and what its own `after` withholds.
+/// It names no other cluster.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ClusterOrder {
+    /// The state of the cluster's soak time. Empty unless another cluster follows it.
+    #[prost(string, tag = "1")]
+    pub soak: ::prost::alloc::string::String,
+    /// The selector in `after`. Empty if the cluster follows none.
+    #[prost(string, tag = "2")]
+    pub selector: ::prost::alloc::string::String,
+    /// Whether that selector matches no cluster.
+    #[prost(bool, tag = "3")]
+    pub matches_nothing: bool,
+    /// The updates that have been withheld for twice the soak time, each as NAME VERSION, up to 50.
+    #[prost(string, repeated, tag = "4")]
+    pub overdue_updates: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The pools that have osUpdates, each with that value: security or all. Empty unless updates are overdue.
+    #[prost(btree_map = "string, string", tag = "5")]
+    pub patched_pools: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
 }
 /// A node that stays cordoned until a user uncordons it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -8569,6 +8602,9 @@ pub struct Job {
     pub started: ::core::option::Option<crate::Timestamp>,
     #[prost(message, optional, tag = "12")]
     pub finished: ::core::option::Option<crate::Timestamp>,
+    /// The name of the node's cluster. Empty if the node has been removed.
+    #[prost(string, tag = "13")]
+    pub cluster: ::prost::alloc::string::String,
 }
 /// Nested message and enum types in `Job`.
 pub mod job {
@@ -11427,6 +11463,10 @@ pub struct GetStatusRequest {
     /// Also compute Status.verdict. It covers all of the caller's clusters, regardless of `cluster`.
     #[prost(bool, tag = "3")]
     pub verdict: bool,
+    /// A label selector, such as env=prod. If set, the verdict covers only the servers and the clusters
+    /// that match.
+    #[prost(string, tag = "4")]
+    pub cluster_selector: ::prost::alloc::string::String,
 }
 /// A summary of the fleet.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -11531,6 +11571,24 @@ pub struct Verdict {
     /// it. These are not problems.
     #[prost(string, repeated, tag = "4")]
     pub end_of_life: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The clusters that the verdict covers, sorted by name. Empty if the servers have no quorum.
+    #[prost(message, repeated, tag = "5")]
+    pub clusters: ::prost::alloc::vec::Vec<ClusterSummary>,
+}
+/// The version of a cluster, and what its maintenance waits for.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ClusterSummary {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The version of the oldest API server. Empty if that is unknown.
+    #[prost(string, tag = "2")]
+    pub version: ::prost::alloc::string::String,
+    /// The version of the running upgrade. Empty if there is none.
+    #[prost(string, tag = "3")]
+    pub target_version: ::prost::alloc::string::String,
+    /// The first of ClusterMaintenance.waits. Empty if there is none.
+    #[prost(string, tag = "4")]
+    pub waits_for: ::prost::alloc::string::String,
 }
 /// The state of the backups that the leader writes to a directory or to S3.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

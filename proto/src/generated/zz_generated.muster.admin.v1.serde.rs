@@ -6242,6 +6242,12 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterMaintenance", len)?;
         if true {
             struct_ser.serialize_field("paused", &self.paused)?;
@@ -6279,6 +6285,12 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             struct_ser.serialize_field("cordons", &self.cordons)?;
         }
+        if true {
+            struct_ser.serialize_field("closedGates", &self.closed_gates)?;
+        }
+        if let Some(v) = self.order.as_ref() {
+            struct_ser.serialize_field("order", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -6306,6 +6318,9 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             "failed_patches",
             "failedPatches",
             "cordons",
+            "closed_gates",
+            "closedGates",
+            "order",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -6322,6 +6337,8 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             PendingPowerCuts,
             FailedPatches,
             Cordons,
+            ClosedGates,
+            Order,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -6355,6 +6372,8 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             "pendingPowerCuts" | "pending_power_cuts" => Ok(GeneratedField::PendingPowerCuts),
                             "failedPatches" | "failed_patches" => Ok(GeneratedField::FailedPatches),
                             "cordons" => Ok(GeneratedField::Cordons),
+                            "closedGates" | "closed_gates" => Ok(GeneratedField::ClosedGates),
+                            "order" => Ok(GeneratedField::Order),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -6386,6 +6405,8 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                 let mut pending_power_cuts__ = None;
                 let mut failed_patches__ = None;
                 let mut cordons__ = None;
+                let mut closed_gates__ = None;
+                let mut order__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Paused => {
@@ -6462,6 +6483,18 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             }
                             cordons__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ClosedGates => {
+                            if closed_gates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("closedGates"));
+                            }
+                            closed_gates__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Order => {
+                            if order__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("order"));
+                            }
+                            order__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(ClusterMaintenance {
@@ -6477,10 +6510,176 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                     pending_power_cuts: pending_power_cuts__.unwrap_or_default(),
                     failed_patches: failed_patches__.unwrap_or_default(),
                     cordons: cordons__.unwrap_or_default(),
+                    closed_gates: closed_gates__.unwrap_or_default(),
+                    order: order__,
                 })
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ClusterMaintenance", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ClusterOrder {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterOrder", len)?;
+        if true {
+            struct_ser.serialize_field("soak", &self.soak)?;
+        }
+        if true {
+            struct_ser.serialize_field("selector", &self.selector)?;
+        }
+        if true {
+            struct_ser.serialize_field("matchesNothing", &self.matches_nothing)?;
+        }
+        if true {
+            struct_ser.serialize_field("overdueUpdates", &self.overdue_updates)?;
+        }
+        if true {
+            struct_ser.serialize_field("patchedPools", &self.patched_pools)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ClusterOrder {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "soak",
+            "selector",
+            "matches_nothing",
+            "matchesNothing",
+            "overdue_updates",
+            "overdueUpdates",
+            "patched_pools",
+            "patchedPools",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Soak,
+            Selector,
+            MatchesNothing,
+            OverdueUpdates,
+            PatchedPools,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "soak" => Ok(GeneratedField::Soak),
+                            "selector" => Ok(GeneratedField::Selector),
+                            "matchesNothing" | "matches_nothing" => Ok(GeneratedField::MatchesNothing),
+                            "overdueUpdates" | "overdue_updates" => Ok(GeneratedField::OverdueUpdates),
+                            "patchedPools" | "patched_pools" => Ok(GeneratedField::PatchedPools),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ClusterOrder;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ClusterOrder")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ClusterOrder, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut soak__ = None;
+                let mut selector__ = None;
+                let mut matches_nothing__ = None;
+                let mut overdue_updates__ = None;
+                let mut patched_pools__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Soak => {
+                            if soak__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("soak"));
+                            }
+                            soak__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Selector => {
+                            if selector__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("selector"));
+                            }
+                            selector__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::MatchesNothing => {
+                            if matches_nothing__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("matchesNothing"));
+                            }
+                            matches_nothing__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::OverdueUpdates => {
+                            if overdue_updates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("overdueUpdates"));
+                            }
+                            overdue_updates__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PatchedPools => {
+                            if patched_pools__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("patchedPools"));
+                            }
+                            patched_pools__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, _>>()?
+                            );
+                        }
+                    }
+                }
+                Ok(ClusterOrder {
+                    soak: soak__.unwrap_or_default(),
+                    selector: selector__.unwrap_or_default(),
+                    matches_nothing: matches_nothing__.unwrap_or_default(),
+                    overdue_updates: overdue_updates__.unwrap_or_default(),
+                    patched_pools: patched_pools__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ClusterOrder", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for ClusterRestore {
@@ -6768,6 +6967,150 @@ impl<'de> serde::Deserialize<'de> for cluster_restore::Stage {
             }
         }
         deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ClusterSummary {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterSummary", len)?;
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            struct_ser.serialize_field("version", &self.version)?;
+        }
+        if true {
+            struct_ser.serialize_field("targetVersion", &self.target_version)?;
+        }
+        if true {
+            struct_ser.serialize_field("waitsFor", &self.waits_for)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ClusterSummary {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "version",
+            "target_version",
+            "targetVersion",
+            "waits_for",
+            "waitsFor",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Version,
+            TargetVersion,
+            WaitsFor,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "version" => Ok(GeneratedField::Version),
+                            "targetVersion" | "target_version" => Ok(GeneratedField::TargetVersion),
+                            "waitsFor" | "waits_for" => Ok(GeneratedField::WaitsFor),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ClusterSummary;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ClusterSummary")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ClusterSummary, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut version__ = None;
+                let mut target_version__ = None;
+                let mut waits_for__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Version => {
+                            if version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("version"));
+                            }
+                            version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::TargetVersion => {
+                            if target_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("targetVersion"));
+                            }
+                            target_version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::WaitsFor => {
+                            if waits_for__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("waitsFor"));
+                            }
+                            waits_for__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ClusterSummary {
+                    name: name__.unwrap_or_default(),
+                    version: version__.unwrap_or_default(),
+                    target_version: target_version__.unwrap_or_default(),
+                    waits_for: waits_for__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ClusterSummary", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Condition {
@@ -12729,6 +13072,9 @@ impl serde::Serialize for GetStatusRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.GetStatusRequest", len)?;
         if true {
             struct_ser.serialize_field("confirmed", &self.confirmed)?;
@@ -12738,6 +13084,9 @@ impl serde::Serialize for GetStatusRequest {
         }
         if true {
             struct_ser.serialize_field("verdict", &self.verdict)?;
+        }
+        if true {
+            struct_ser.serialize_field("clusterSelector", &self.cluster_selector)?;
         }
         struct_ser.end()
     }
@@ -12752,6 +13101,8 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
             "confirmed",
             "cluster",
             "verdict",
+            "cluster_selector",
+            "clusterSelector",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -12759,6 +13110,7 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
             Confirmed,
             Cluster,
             Verdict,
+            ClusterSelector,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -12783,6 +13135,7 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
                             "confirmed" => Ok(GeneratedField::Confirmed),
                             "cluster" => Ok(GeneratedField::Cluster),
                             "verdict" => Ok(GeneratedField::Verdict),
+                            "clusterSelector" | "cluster_selector" => Ok(GeneratedField::ClusterSelector),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -12805,6 +13158,7 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
                 let mut confirmed__ = None;
                 let mut cluster__ = None;
                 let mut verdict__ = None;
+                let mut cluster_selector__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Confirmed => {
@@ -12825,12 +13179,19 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
                             }
                             verdict__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ClusterSelector => {
+                            if cluster_selector__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusterSelector"));
+                            }
+                            cluster_selector__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(GetStatusRequest {
                     confirmed: confirmed__.unwrap_or_default(),
                     cluster: cluster__.unwrap_or_default(),
                     verdict: verdict__.unwrap_or_default(),
+                    cluster_selector: cluster_selector__.unwrap_or_default(),
                 })
             }
         }
@@ -13925,6 +14286,9 @@ impl serde::Serialize for Job {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Job", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -13964,6 +14328,9 @@ impl serde::Serialize for Job {
         if let Some(v) = self.finished.as_ref() {
             struct_ser.serialize_field("finished", v)?;
         }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
         struct_ser.end()
     }
 }
@@ -13987,6 +14354,7 @@ impl<'de> serde::Deserialize<'de> for Job {
             "created",
             "started",
             "finished",
+            "cluster",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -14003,6 +14371,7 @@ impl<'de> serde::Deserialize<'de> for Job {
             Created,
             Started,
             Finished,
+            Cluster,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -14036,6 +14405,7 @@ impl<'de> serde::Deserialize<'de> for Job {
                             "created" => Ok(GeneratedField::Created),
                             "started" => Ok(GeneratedField::Started),
                             "finished" => Ok(GeneratedField::Finished),
+                            "cluster" => Ok(GeneratedField::Cluster),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -14067,6 +14437,7 @@ impl<'de> serde::Deserialize<'de> for Job {
                 let mut created__ = None;
                 let mut started__ = None;
                 let mut finished__ = None;
+                let mut cluster__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -14141,6 +14512,12 @@ impl<'de> serde::Deserialize<'de> for Job {
                             }
                             finished__ = map_.next_value()?;
                         }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Job {
@@ -14156,6 +14533,7 @@ impl<'de> serde::Deserialize<'de> for Job {
                     created: created__,
                     started: started__,
                     finished: finished__,
+                    cluster: cluster__.unwrap_or_default(),
                 })
             }
         }
@@ -21652,6 +22030,7 @@ impl serde::Serialize for problem::Kind {
             Self::Stuck => "Stuck",
             Self::MaintenanceStopped => "MaintenanceStopped",
             Self::PatchFailed => "PatchFailed",
+            Self::UpdatesWithheld => "UpdatesWithheld",
             Self::ConfigurationMismatch => "ConfigurationMismatch",
             Self::MaintenanceWaiting => "MaintenanceWaiting",
             Self::BackupOld => "BackupOld",
@@ -21734,6 +22113,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "Stuck",
             "MaintenanceStopped",
             "PatchFailed",
+            "UpdatesWithheld",
             "ConfigurationMismatch",
             "MaintenanceWaiting",
             "BackupOld",
@@ -21845,6 +22225,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "Stuck" => Ok(problem::Kind::Stuck),
                     "MaintenanceStopped" => Ok(problem::Kind::MaintenanceStopped),
                     "PatchFailed" => Ok(problem::Kind::PatchFailed),
+                    "UpdatesWithheld" => Ok(problem::Kind::UpdatesWithheld),
                     "ConfigurationMismatch" => Ok(problem::Kind::ConfigurationMismatch),
                     "MaintenanceWaiting" => Ok(problem::Kind::MaintenanceWaiting),
                     "BackupOld" => Ok(problem::Kind::BackupOld),
@@ -31998,6 +32379,9 @@ impl serde::Serialize for Verdict {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Verdict", len)?;
         if true {
             struct_ser.serialize_field("sentence", &self.sentence)?;
@@ -32010,6 +32394,9 @@ impl serde::Serialize for Verdict {
         }
         if true {
             struct_ser.serialize_field("endOfLife", &self.end_of_life)?;
+        }
+        if true {
+            struct_ser.serialize_field("clusters", &self.clusters)?;
         }
         struct_ser.end()
     }
@@ -32027,6 +32414,7 @@ impl<'de> serde::Deserialize<'de> for Verdict {
             "nodesNeedingAttention",
             "end_of_life",
             "endOfLife",
+            "clusters",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -32035,6 +32423,7 @@ impl<'de> serde::Deserialize<'de> for Verdict {
             Problems,
             NodesNeedingAttention,
             EndOfLife,
+            Clusters,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -32060,6 +32449,7 @@ impl<'de> serde::Deserialize<'de> for Verdict {
                             "problems" => Ok(GeneratedField::Problems),
                             "nodesNeedingAttention" | "nodes_needing_attention" => Ok(GeneratedField::NodesNeedingAttention),
                             "endOfLife" | "end_of_life" => Ok(GeneratedField::EndOfLife),
+                            "clusters" => Ok(GeneratedField::Clusters),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -32083,6 +32473,7 @@ impl<'de> serde::Deserialize<'de> for Verdict {
                 let mut problems__ = None;
                 let mut nodes_needing_attention__ = None;
                 let mut end_of_life__ = None;
+                let mut clusters__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Sentence => {
@@ -32109,6 +32500,12 @@ impl<'de> serde::Deserialize<'de> for Verdict {
                             }
                             end_of_life__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Clusters => {
+                            if clusters__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusters"));
+                            }
+                            clusters__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Verdict {
@@ -32116,6 +32513,7 @@ impl<'de> serde::Deserialize<'de> for Verdict {
                     problems: problems__.unwrap_or_default(),
                     nodes_needing_attention: nodes_needing_attention__.unwrap_or_default(),
                     end_of_life: end_of_life__.unwrap_or_default(),
+                    clusters: clusters__.unwrap_or_default(),
                 })
             }
         }

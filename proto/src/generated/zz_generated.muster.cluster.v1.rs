@@ -44,6 +44,16 @@ pub struct ClusterSpec {
     /// value of it at a time. If empty, only the pools' `maxUnavailable` applies.
     #[prost(string, tag = "12")]
     pub maintenance_domain: ::prost::alloc::string::String,
+    /// The clusters that must have run a Kubernetes version or an OS package before this one gets it.
+    #[prost(message, optional, tag = "13")]
+    pub after: ::core::option::Option<After>,
+    /// The labels by which selectors match the cluster. The cluster file sets them under `metadata`.
+    /// Only a fleet administrator can change them.
+    #[prost(btree_map = "string, string", tag = "14")]
+    pub labels: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
 }
 /// An add-on in a cluster file. Paths are relative to that file.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -71,6 +81,16 @@ pub struct AddonSpec {
     /// `monitoring.coreos.com/v1/ServiceMonitor`.
     #[prost(string, repeated, tag = "7")]
     pub api_versions: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The clusters that must run a version before this one gets it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct After {
+    /// The selector of their `metadata.labels`, such as `env=staging`.
+    #[prost(string, tag = "1")]
+    pub clusters: ::prost::alloc::string::String,
+    /// How long each of them must have run the version while it was healthy, such as `48h`.
+    #[prost(string, tag = "2")]
+    pub soak: ::prost::alloc::string::String,
 }
 /// Conditions on a disk, which must all hold. An empty selector matches every disk.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -136,6 +156,12 @@ pub struct HealthGate {
     /// Whether the pool's first updated node must start a new Pod, whose network works. The default is true.
     #[prost(bool, optional, tag = "3")]
     pub probe: ::core::option::Option<bool>,
+    /// The conditions on the cluster's objects that must hold before each node is taken down.
+    #[prost(message, repeated, tag = "4")]
+    pub objects: ::prost::alloc::vec::Vec<ObjectGate>,
+    /// How long `objects` must hold without interruption. The default is 90s.
+    #[prost(string, optional, tag = "5")]
+    pub settle: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The settings of a machine's operating system and container runtime.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -316,6 +342,19 @@ pub struct NamedNode {
     #[prost(message, optional, boxed, tag = "7")]
     pub disk: ::core::option::Option<::prost::alloc::boxed::Box<DiskSelector>>,
 }
+/// A condition on all objects of one resource. It holds if there is at least one object, and each satisfies it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ObjectGate {
+    /// The CEL expression that must be true for each object, such as `status.robustness == 'healthy'`.
+    #[prost(string, tag = "1")]
+    pub all: ::prost::alloc::string::String,
+    /// The namespace of the objects. If empty, the objects of all namespaces count.
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// The resource's plural name and API group, such as `volumes.longhorn.io`.
+    #[prost(string, tag = "3")]
+    pub resource: ::prost::alloc::string::String,
+}
 /// A template for the package repository of each Kubernetes version. URLs may contain `{minor}`
 /// (`1.34`), `{version}` (`1.34.3`) and `{format}` (`deb` or `rpm`).
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -366,8 +405,8 @@ pub struct Pool {
     #[prost(bool, tag = "6")]
     pub firmware_keys: bool,
     /// The additional checks that must pass after the update or reboot of one of the pool's nodes.
-    #[prost(message, optional, tag = "7")]
-    pub health_gate: ::core::option::Option<HealthGate>,
+    #[prost(message, optional, boxed, tag = "7")]
+    pub health_gate: ::core::option::Option<::prost::alloc::boxed::Box<HealthGate>>,
     /// `KubeletConfiguration` fields that override the cluster's on the pool's nodes: a JSON object
     /// or null.
     #[prost(message, optional, tag = "8")]

@@ -192,6 +192,114 @@ impl<'de> serde::Deserialize<'de> for AddonSpec {
         deserializer.deserialize_struct("muster.cluster.v1.AddonSpec", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for After {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.clusters.is_empty() {
+            len += 1;
+        }
+        if !self.soak.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.After", len)?;
+        if !self.clusters.is_empty() {
+            struct_ser.serialize_field("clusters", &self.clusters)?;
+        }
+        if !self.soak.is_empty() {
+            struct_ser.serialize_field("soak", &self.soak)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for After {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "clusters",
+            "soak",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Clusters,
+            Soak,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "clusters" => Ok(GeneratedField::Clusters),
+                            "soak" => Ok(GeneratedField::Soak),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = After;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.After")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<After, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut clusters__ = None;
+                let mut soak__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Clusters => {
+                            if clusters__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusters"));
+                            }
+                            clusters__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Soak => {
+                            if soak__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("soak"));
+                            }
+                            soak__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(After {
+                    clusters: clusters__.unwrap_or_default(),
+                    soak: soak__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.After", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for ClusterSpec {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -236,6 +344,12 @@ impl serde::Serialize for ClusterSpec {
         if !self.maintenance_domain.is_empty() {
             len += 1;
         }
+        if self.after.is_some() {
+            len += 1;
+        }
+        if !self.labels.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.ClusterSpec", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -273,6 +387,12 @@ impl serde::Serialize for ClusterSpec {
         if !self.maintenance_domain.is_empty() {
             struct_ser.serialize_field("maintenanceDomain", &self.maintenance_domain)?;
         }
+        if let Some(v) = self.after.as_ref() {
+            struct_ser.serialize_field("after", v)?;
+        }
+        if !self.labels.is_empty() {
+            struct_ser.serialize_field("labels", &self.labels)?;
+        }
         struct_ser.end()
     }
 }
@@ -298,6 +418,8 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             "host",
             "maintenance_domain",
             "maintenanceDomain",
+            "after",
+            "labels",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -314,6 +436,8 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             Addons,
             Host,
             MaintenanceDomain,
+            After,
+            Labels,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -347,6 +471,8 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             "addons" => Ok(GeneratedField::Addons),
                             "host" => Ok(GeneratedField::Host),
                             "maintenanceDomain" | "maintenance_domain" => Ok(GeneratedField::MaintenanceDomain),
+                            "after" => Ok(GeneratedField::After),
+                            "labels" => Ok(GeneratedField::Labels),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -378,6 +504,8 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                 let mut addons__ = None;
                 let mut host__ = None;
                 let mut maintenance_domain__ = None;
+                let mut after__ = None;
+                let mut labels__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -452,6 +580,20 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             }
                             maintenance_domain__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::After => {
+                            if after__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("after"));
+                            }
+                            after__ = map_.next_value()?;
+                        }
+                        GeneratedField::Labels => {
+                            if labels__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("labels"));
+                            }
+                            labels__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, _>>()?
+                            );
+                        }
                     }
                 }
                 Ok(ClusterSpec {
@@ -467,6 +609,8 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                     addons: addons__.unwrap_or_default(),
                     host: host__,
                     maintenance_domain: maintenance_domain__.unwrap_or_default(),
+                    after: after__,
+                    labels: labels__.unwrap_or_default(),
                 })
             }
         }
@@ -866,6 +1010,12 @@ impl serde::Serialize for HealthGate {
         if self.probe.is_some() {
             len += 1;
         }
+        if !self.objects.is_empty() {
+            len += 1;
+        }
+        if self.settle.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.HealthGate", len)?;
         if !self.delay.is_empty() {
             struct_ser.serialize_field("delay", &self.delay)?;
@@ -875,6 +1025,12 @@ impl serde::Serialize for HealthGate {
         }
         if let Some(v) = self.probe.as_ref() {
             struct_ser.serialize_field("probe", v)?;
+        }
+        if !self.objects.is_empty() {
+            struct_ser.serialize_field("objects", &self.objects)?;
+        }
+        if let Some(v) = self.settle.as_ref() {
+            struct_ser.serialize_field("settle", v)?;
         }
         struct_ser.end()
     }
@@ -889,6 +1045,8 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
             "delay",
             "pods",
             "probe",
+            "objects",
+            "settle",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -896,6 +1054,8 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
             Delay,
             Pods,
             Probe,
+            Objects,
+            Settle,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -920,6 +1080,8 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
                             "delay" => Ok(GeneratedField::Delay),
                             "pods" => Ok(GeneratedField::Pods),
                             "probe" => Ok(GeneratedField::Probe),
+                            "objects" => Ok(GeneratedField::Objects),
+                            "settle" => Ok(GeneratedField::Settle),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -942,6 +1104,8 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
                 let mut delay__ = None;
                 let mut pods__ = None;
                 let mut probe__ = None;
+                let mut objects__ = None;
+                let mut settle__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Delay => {
@@ -962,12 +1126,26 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
                             }
                             probe__ = map_.next_value()?;
                         }
+                        GeneratedField::Objects => {
+                            if objects__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("objects"));
+                            }
+                            objects__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Settle => {
+                            if settle__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("settle"));
+                            }
+                            settle__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(HealthGate {
                     delay: delay__.unwrap_or_default(),
                     pods: pods__.unwrap_or_default(),
                     probe: probe__,
+                    objects: objects__.unwrap_or_default(),
+                    settle: settle__,
                 })
             }
         }
@@ -2257,6 +2435,131 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
             }
         }
         deserializer.deserialize_struct("muster.cluster.v1.NamedNode", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ObjectGate {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.all.is_empty() {
+            len += 1;
+        }
+        if !self.namespace.is_empty() {
+            len += 1;
+        }
+        if !self.resource.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.ObjectGate", len)?;
+        if !self.all.is_empty() {
+            struct_ser.serialize_field("all", &self.all)?;
+        }
+        if !self.namespace.is_empty() {
+            struct_ser.serialize_field("namespace", &self.namespace)?;
+        }
+        if !self.resource.is_empty() {
+            struct_ser.serialize_field("resource", &self.resource)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ObjectGate {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "all",
+            "namespace",
+            "resource",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            All,
+            Namespace,
+            Resource,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "all" => Ok(GeneratedField::All),
+                            "namespace" => Ok(GeneratedField::Namespace),
+                            "resource" => Ok(GeneratedField::Resource),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ObjectGate;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.ObjectGate")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ObjectGate, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut all__ = None;
+                let mut namespace__ = None;
+                let mut resource__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::All => {
+                            if all__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("all"));
+                            }
+                            all__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Namespace => {
+                            if namespace__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("namespace"));
+                            }
+                            namespace__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Resource => {
+                            if resource__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("resource"));
+                            }
+                            resource__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ObjectGate {
+                    all: all__.unwrap_or_default(),
+                    namespace: namespace__.unwrap_or_default(),
+                    resource: resource__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.ObjectGate", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for PackageRepository {

@@ -109,6 +109,15 @@ pub struct Patch {
     /// One of: none, security, all.
     #[prost(string, tag = "4")]
     pub updates: ::prost::alloc::string::String,
+    /// Whether the machine may resolve only the versions in `soaked`.
+    #[prost(bool, tag = "5")]
+    pub only_soaked: bool,
+    /// Whether the machine reports its installed packages, because other clusters follow its cluster.
+    #[prost(bool, tag = "6")]
+    pub reports_installed: bool,
+    /// The versions that the clusters in `after` have soaked, in the form of `packages`. A package may have several.
+    #[prost(string, repeated, tag = "7")]
+    pub soaked: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The key algorithm and validity period to use when renewing certificates. If a field is unset,
 /// the machine keeps its current value. It is the argument of `renew-certificates`.

@@ -793,6 +793,15 @@ impl serde::Serialize for Patch {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.Patch", len)?;
         if true {
             struct_ser.serialize_field("canary", &self.canary)?;
@@ -808,6 +817,15 @@ impl serde::Serialize for Patch {
         if true {
             struct_ser.serialize_field("updates", &self.updates)?;
         }
+        if true {
+            struct_ser.serialize_field("only_soaked", &self.only_soaked)?;
+        }
+        if true {
+            struct_ser.serialize_field("reports_installed", &self.reports_installed)?;
+        }
+        if true {
+            struct_ser.serialize_field("soaked", &self.soaked)?;
+        }
         struct_ser.end()
     }
 }
@@ -822,6 +840,9 @@ impl<'de> serde::Deserialize<'de> for Patch {
             "operation",
             "packages",
             "updates",
+            "only_soaked",
+            "reports_installed",
+            "soaked",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -830,6 +851,9 @@ impl<'de> serde::Deserialize<'de> for Patch {
             Operation,
             Packages,
             Updates,
+            OnlySoaked,
+            ReportsInstalled,
+            Soaked,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -855,6 +879,9 @@ impl<'de> serde::Deserialize<'de> for Patch {
                             "operation" => Ok(GeneratedField::Operation),
                             "packages" => Ok(GeneratedField::Packages),
                             "updates" => Ok(GeneratedField::Updates),
+                            "only_soaked" => Ok(GeneratedField::OnlySoaked),
+                            "reports_installed" => Ok(GeneratedField::ReportsInstalled),
+                            "soaked" => Ok(GeneratedField::Soaked),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -878,6 +905,9 @@ impl<'de> serde::Deserialize<'de> for Patch {
                 let mut operation__ = None;
                 let mut packages__ = None;
                 let mut updates__ = None;
+                let mut only_soaked__ = None;
+                let mut reports_installed__ = None;
+                let mut soaked__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Canary => {
@@ -906,6 +936,24 @@ impl<'de> serde::Deserialize<'de> for Patch {
                             }
                             updates__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::OnlySoaked => {
+                            if only_soaked__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("only_soaked"));
+                            }
+                            only_soaked__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ReportsInstalled => {
+                            if reports_installed__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reports_installed"));
+                            }
+                            reports_installed__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Soaked => {
+                            if soaked__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("soaked"));
+                            }
+                            soaked__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Patch {
@@ -913,6 +961,9 @@ impl<'de> serde::Deserialize<'de> for Patch {
                     operation: operation__.unwrap_or_default(),
                     packages: packages__.unwrap_or_default(),
                     updates: updates__.unwrap_or_default(),
+                    only_soaked: only_soaked__.unwrap_or_default(),
+                    reports_installed: reports_installed__.unwrap_or_default(),
+                    soaked: soaked__.unwrap_or_default(),
                 })
             }
         }

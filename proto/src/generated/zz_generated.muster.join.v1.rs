@@ -369,6 +369,12 @@ pub struct PatchResult {
     /// Whether prepare-patch has found requested updates of packages that the canary's versions lack.
     #[prost(bool, tag = "5")]
     pub has_other_updates: bool,
+    /// The newest versions of the packages whose requested updates have not soaked, up to 50.
+    #[prost(string, repeated, tag = "6")]
+    pub withheld: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The packages that were installed before the patch, if the job asks for them.
+    #[prost(string, repeated, tag = "7")]
+    pub installed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Failure {

@@ -2328,6 +2328,12 @@ impl serde::Serialize for PatchResult {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.PatchResult", len)?;
         if true {
             struct_ser.serialize_field("packages", &self.packages)?;
@@ -2343,6 +2349,12 @@ impl serde::Serialize for PatchResult {
         }
         if true {
             struct_ser.serialize_field("hasOtherUpdates", &self.has_other_updates)?;
+        }
+        if true {
+            struct_ser.serialize_field("withheld", &self.withheld)?;
+        }
+        if true {
+            struct_ser.serialize_field("installed", &self.installed)?;
         }
         struct_ser.end()
     }
@@ -2362,6 +2374,8 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
             "kernel",
             "has_other_updates",
             "hasOtherUpdates",
+            "withheld",
+            "installed",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2371,6 +2385,8 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
             NeedsReboot,
             Kernel,
             HasOtherUpdates,
+            Withheld,
+            Installed,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2397,6 +2413,8 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
                             "needsReboot" | "needs_reboot" => Ok(GeneratedField::NeedsReboot),
                             "kernel" => Ok(GeneratedField::Kernel),
                             "hasOtherUpdates" | "has_other_updates" => Ok(GeneratedField::HasOtherUpdates),
+                            "withheld" => Ok(GeneratedField::Withheld),
+                            "installed" => Ok(GeneratedField::Installed),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2421,6 +2439,8 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
                 let mut needs_reboot__ = None;
                 let mut kernel__ = None;
                 let mut has_other_updates__ = None;
+                let mut withheld__ = None;
+                let mut installed__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Packages => {
@@ -2453,6 +2473,18 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
                             }
                             has_other_updates__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Withheld => {
+                            if withheld__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("withheld"));
+                            }
+                            withheld__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Installed => {
+                            if installed__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("installed"));
+                            }
+                            installed__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(PatchResult {
@@ -2461,6 +2493,8 @@ impl<'de> serde::Deserialize<'de> for PatchResult {
                     needs_reboot: needs_reboot__.unwrap_or_default(),
                     kernel: kernel__.unwrap_or_default(),
                     has_other_updates: has_other_updates__.unwrap_or_default(),
+                    withheld: withheld__.unwrap_or_default(),
+                    installed: installed__.unwrap_or_default(),
                 })
             }
         }

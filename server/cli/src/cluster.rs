@@ -44,8 +44,8 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     match command {
-        ClusterCommand::Create(args) => create::run(args, session, console).await?,
-        ClusterCommand::Import(args) => import::run(args, session, console).await?,
+        ClusterCommand::Create(args) => Box::pin(create::run(args, session, console)).await?,
+        ClusterCommand::Import(args) => Box::pin(import::run(args, session, console)).await?,
         ClusterCommand::Apply(args) => Box::pin(apply::run(&args, session, console)).await?,
         ClusterCommand::Validate { file, dirs } => return gitops::validate(&file, &dirs, console),
         ClusterCommand::Schema => return gitops::schema(console),
@@ -86,7 +86,7 @@ pub(super) async fn run(
         ClusterCommand::Snapshot(command) => Box::pin(etcd_backup::run(command, chosen, session, console)).await?,
         ClusterCommand::Describe { name } => {
             let cluster = session.cluster(&name).await?;
-            describe_cluster(&cluster, session, console).await?;
+            Box::pin(describe_cluster(&cluster, session, console)).await?;
         }
     }
     Ok(Exit::Done)

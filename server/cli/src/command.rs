@@ -160,7 +160,7 @@ pub(crate) async fn call(
         Command::Bundle(command) => Box::pin(bundle::run(command, session, console)).await,
         Command::Agent(command) => Box::pin(crate::agent::run(command, session, cluster, console)).await,
         Command::OsImage(command) => Box::pin(os_image::run(command, session, console)).await,
-        Command::Cluster(command) => cluster::run(command, session, cluster, console).await,
+        Command::Cluster(command) => Box::pin(cluster::run(command, session, cluster, console)).await,
         Command::JoinCommand(args) => join_command::run(&args, session, cluster, console).await,
         Command::Token(command) => token::run(command, session, cluster, console).await,
         Command::Get(args) | Command::Nodes(args) | Command::Node(NodeCommand::List(args)) => {

@@ -72,7 +72,7 @@ async fn truncated_snapshot_export_leaves_no_file() {
     let export =
         crate::args::SnapshotCommand::Export { name: "prod".into(), file, number: None, key: BackupKeyArgs::default() };
     let (command, (mut console, _)) = (crate::args::ClusterCommand::Snapshot(export), mk_console(Format::Table));
-    let failure = crate::cluster::run(command, &session, None, &mut console).await.unwrap_err();
+    let failure = Box::pin(crate::cluster::run(command, &session, None, &mut console)).await.unwrap_err();
     assert!(failure.message.contains("ended before the last part"), "{failure}");
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }

@@ -49,7 +49,7 @@ fn parse(line: &str) -> Cli {
 
 /// Runs `line` non-interactively.
 async fn run(line: &str, world: World) -> CommandResult {
-    run_with(line, world, None).await
+    Box::pin(run_with(line, world, None)).await
 }
 
 /// Runs `line` on a simulated terminal with `answer` as input, or non-interactively if it is

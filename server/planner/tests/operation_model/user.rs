@@ -219,13 +219,8 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
     ];
     let of_nodes =
         [control_plane, worker].into_iter().flat_map(|at| of_node(at).into_iter().chain(power_operations(at)));
-    of_nodes
-        .chain(others)
-        .chain(failures_and_repairs(worker))
-        .chain(gated_operations(worker))
-        .chain(rotations())
-        .chain(ordered_upgrades())
-        .collect()
+    let held_back = gated_operations(worker).into_iter().chain(ordered_upgrades());
+    of_nodes.chain(others).chain(failures_and_repairs(worker)).chain(rotations()).chain(held_back).collect()
 }
 
 /// Returns the operations that use the BMC of machine `at`.

@@ -309,7 +309,7 @@ async fn cluster_option_is_required_only_with_multiple_clusters() {
     let several = || World { clusters: vec![mk_cluster("prod"), mk_cluster("lab")], ..mk_world() };
     let result = run("token create", several()).await;
     assert_eq!(result.failure().exit, Exit::Usage);
-    assert!(result.failure().message.contains("prod, lab"), "{}", result.failure());
+    assert!(result.failure().message.contains("lab, prod"), "{}", result.failure());
     let result = run("token create --cluster lab", several()).await;
     assert_eq!(result.fake.world().new_tokens[0].cluster, "lab");
     let none = World { clusters: Vec::new(), ..mk_world() };
