@@ -149,7 +149,8 @@ async fn channel(
     Connector::once(stream, "not connected").connect(adjust(endpoint)).await.map_err(http)
 }
 
-async fn dial(
+/// Opens a TLS connection to `address` (`host:port`).
+pub(super) async fn dial(
     address: &str,
     name: ServerName<'static>,
     config: Arc<ClientConfig>,

@@ -1,18 +1,20 @@
-//! A minimal HTTP/2 client for the Kubernetes API, built on the libraries that the gRPC clients
-//! already link.
+//! A minimal client for the APIs of Kubernetes and the kubelet, with one connection for each request.
+//!
+//! It speaks HTTP/1.1, because the kubelet does not offer HTTP/2 since Kubernetes 1.36 (the feature gate
+//! `ReloadKubeletClientCAFile`).
 
-use std::future::poll_fn;
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper_util::rt::TokioIo;
 use muster_model::Cause;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::time::timeout;
-use tonic::body::Body;
-use tonic::codegen::{Bytes, Service as _, StdError, http};
-use tonic::transport::Channel;
+use tonic::codegen::{Bytes, StdError, http};
 
 use super::kubeconfig::CurrentContext;
 use super::{Request, Response};
@@ -49,13 +51,25 @@ pub(crate) async fn send(
 pub(super) async fn send_to(
     address: &str,
     name: ServerName<'static>,
-    tls: ClientConfig,
+    mut tls: ClientConfig,
     request: &Request,
 ) -> Result<Response, String> {
+    tls.alpn_protocols = vec![b"http/1.1".to_vec()];
     let attempt = async {
-        let channel = connection::connect(address, name, Arc::new(tls)).await.map_err(|error| error.to_string())?;
-        exchange(channel, request).await.map_err(|error| {
-            // tonic's own text is only "transport error".
+        let stream = connection::dial(address, name, Arc::new(tls)).await.map_err(|error| error.to_string())?;
+        let (sender, connection) =
+            handshake(TokioIo::new(stream)).await.map_err(|error| format!("{address}: {error}"))?;
+        // The response or its body gets the connection's error.
+        let transfer = async {
+            drop(connection.await);
+            pending().await
+        };
+        let response = tokio::select! {
+            response = exchange(sender, address, request) => response,
+            never = transfer => never,
+        };
+        response.map_err(|error| {
+            // hyper's own text is only "connection error".
             let causes = std::iter::successors(Some(&*error as &dyn std::error::Error), |error| error.source());
             format!("{address}: {}", causes.last().map(ToString::to_string).unwrap_or_default())
         })
@@ -64,19 +78,24 @@ pub(super) async fn send_to(
     response.unwrap_or_else(|_| Err(format!("{address}: no response within {} s", TIMEOUT.as_secs())))
 }
 
-async fn exchange(mut channel: Channel, request: &Request) -> Result<Response, StdError> {
+async fn exchange(
+    mut sender: SendRequest<Full<Bytes>>,
+    address: &str,
+    request: &Request,
+) -> Result<Response, StdError> {
     let is_watch = request.is_watch();
     let mut builder = http::Request::builder()
         .method(request.method.clone())
         .uri(&request.path)
+        .header(http::header::HOST, address)
         .header(http::header::ACCEPT, "application/json, */*")
         .header(http::header::USER_AGENT, concat!("muster-agent/", env!("CARGO_PKG_VERSION")));
     if !request.body.is_empty() {
         builder = builder.header(http::header::CONTENT_TYPE, "application/merge-patch+json");
     }
-    let request = builder.body(Body::new(Full::new(Bytes::from(request.body.clone()))))?;
-    poll_fn(|context| channel.poll_ready(context)).await?;
-    let response = channel.call(request).await?;
+    let request = builder.body(Full::new(Bytes::from(request.body.clone())))?;
+    sender.ready().await?;
+    let response = sender.send_request(request).await?;
     let status = response.status().as_u16();
     let (mut frames, mut body) = (Limited::new(response.into_body(), RESPONSE_BYTES_MAX), Vec::new());
     while let Some(frame) = frames.frame().await {

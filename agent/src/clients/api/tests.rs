@@ -1,4 +1,4 @@
-//! Tests of the API client against a TLS and HTTP/2 server on loopback.
+//! Tests of the API client against a server on loopback. Like the kubelet of Kubernetes 1.36, it has no HTTP/2.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioIo;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
@@ -35,8 +35,8 @@ async fn respond(request: hyper::Request<Incoming>) -> Result<hyper::Response<Fu
     }
     let is_merge_patch = head.headers.get("content-type").is_some_and(|it| it == "application/merge-patch+json");
     let (status, body) = match head.uri.path().trim_start_matches("/api/v1/nodes/") {
-        // Go's server treats such a request as one without TLS, and so as anonymous.
-        _ if head.uri.scheme_str() != Some("https") => (403, json!({ "message": "anonymous" })),
+        // Go's server refuses such a request.
+        _ if !head.headers.contains_key("host") => (400, json!("missing required Host header")),
         "n1" if head.method == Method::PATCH && is_merge_patch => (200, serde_json::from_slice(&body).unwrap()),
         "n1" => {
             let ready = json!({ "type": "Ready", "status": "False", "reason": "KubeletNotReady", "message": "cni" });
@@ -65,17 +65,14 @@ async fn serve(ca: &Ca) -> u16 {
     let certificate = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().signed_by(&key, ca).unwrap();
     let builder = ServerConfig::builder_with_provider(muster_trust::provider()).with_safe_default_protocol_versions();
     let builder = builder.unwrap().with_client_cert_verifier(verifier);
-    let mut config =
-        builder.with_single_cert(vec![certificate.into()], key.serialize_der().try_into().unwrap()).unwrap();
-    config.alpn_protocols = vec![b"h2".to_vec()];
+    let config = builder.with_single_cert(vec![certificate.into()], key.serialize_der().try_into().unwrap()).unwrap();
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let Ok(stream) = acceptor.accept(stream).await else { continue };
-            assert_eq!(stream.get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
-            let server = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
+            let server = hyper::server::conn::http1::Builder::new();
             tokio::spawn(server.serve_connection(TokioIo::new(stream), hyper::service::service_fn(respond)));
         }
     });
