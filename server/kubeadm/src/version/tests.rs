@@ -47,7 +47,7 @@ fn malformed_versions_are_rejected() {
 #[test]
 fn too_old_versions_are_rejected_and_untested_versions_cause_a_warning() {
     assert_eq!(KubernetesVersion::parse_supported("v1.19.16"), Err(VersionError::TooOld(v("v1.19.16"))));
-    for tried in ["v1.29.0", "v1.33.4", "v1.36.9"] {
+    for tried in ["v1.29.0", "v1.33.4", "v1.37.9"] {
         assert_eq!(KubernetesVersion::parse_supported(tried).unwrap().1, None);
     }
     let warning = |version| KubernetesVersion::parse_supported(version).unwrap().1.unwrap().to_string();

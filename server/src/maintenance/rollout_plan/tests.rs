@@ -246,7 +246,7 @@ fn etcd_tag_with_a_digest_is_still_a_pin() {
     let mut fixture = Fixture::new();
     let tag = format!("3.5.26-0@sha256:{}", "0".repeat(64));
     fixture.cluster.spec.kubeadm.cluster = json!({ "etcd": { "local": { "imageTag": tag } } });
-    assert!(fixture.plan(&[NEW]).blockers.iter().any(|it| it.what.contains("pins an older one")));
+    assert!(fixture.plan(&[NEW]).blockers.iter().any(|it| it.what.contains("pins etcd 3.5")));
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn known_version_that_has_never_run_causes_a_warning_and_an_unknown_one_is_block
     let fixture = Fixture::new();
     let plan = fixture.plan(&[NEW, "v1.37.4", "v1.38.0"]);
     let never_run = plan.warnings.iter().filter(|it| it.what.contains("has never run"));
-    assert!(plan.blockers.is_empty() && never_run.count() == 2, "{plan:?}");
+    assert!(plan.blockers.is_empty() && never_run.count() == 1, "{plan:?}");
     let blockers = fixture.plan(&["v1.99.0"]).blockers;
     assert!(refusal(&blockers).contains("--allow-unknown-version"), "{blockers:?}");
 }

@@ -194,7 +194,7 @@ pub const MINOR_VERSIONS: &[MinorVersion] = &[
         },
     },
     MinorVersion {
-        minor: 37, source: Source::Changelog, has_run: false, end_of_life: "2027-10-28",
+        minor: 37, source: Source::Changelog, has_run: true, end_of_life: "2027-10-28",
         etcd: ETCD_3_7, oldest_etcd: Some(Series(3, 6)), oldest_containerd: Some(Series(1, 6)),
         changes: Changes {
             removed_flags: &[
@@ -208,11 +208,14 @@ pub const MINOR_VERSIONS: &[MinorVersion] = &[
                 ]),
             ],
             removed_gates: &[
-                "APIServerTracing", "AnyVolumeDataSource", "BtreeWatchCache", "ConsistentListFromCache",
-                "GangScheduling", "OrderedNamespaceDeletion", "PreventStaticPodAPIReferences",
-                "RelaxedDNSSearchValidation", "ResilientWatchCacheInitialization", "RetryGenerateName",
-                "SidecarContainers", "StreamingCollectionEncodingToJSON", "StreamingCollectionEncodingToProtobuf",
-                "WorkloadAwarePreemption",
+                "APIServerTracing", "AnonymousAuthConfigurableEndpoints", "AnyVolumeDataSource",
+                "AuthorizeNodeWithSelectors", "AuthorizeWithSelectors", "BtreeWatchCache", "ConsistentListFromCache",
+                "GangScheduling", "JobBackoffLimitPerIndex", "JobPodReplacementPolicy", "JobSuccessPolicy",
+                "LogarithmicScaleDown", "OrderedNamespaceDeletion", "PodLifecycleSleepAction",
+                "PodLifecycleSleepActionAllowZero", "PreventStaticPodAPIReferences", "RelaxedDNSSearchValidation",
+                "ResilientWatchCacheInitialization", "RetryGenerateName", "SchedulerQueueingHints", "SidecarContainers",
+                "StreamingCollectionEncodingToJSON", "StreamingCollectionEncodingToProtobuf",
+                "StructuredAuthenticationConfiguration", "WorkloadAwarePreemption",
             ],
             removed_kubeadm_gates: &["NodeLocalCRISocket", "PublicKeysECDSA"],
             ..Changes::NONE
