@@ -3,7 +3,7 @@
 # An administrator then runs `nmcli networking off` and `nmcli networking on`.
 #
 # Expected: NetworkManager restarts its own connections, and leaves alone a bridge that it has never configured.
-# Actual:   NetworkManager 1.52.1 (Debian 13) removes the bridge's address, does not restore it, and lists the bridge as "disconnected".
+# Actual:   NetworkManager 1.52.1 (Debian 13) removes the bridge's address, and does not restore it.
 #           A bridge that `unmanaged-devices` names keeps its address.
 #
 # Fails if this behaviour changes. Needs root on Debian with mmdebstrap and iproute2. Uses a temporary directory and its own network
@@ -24,17 +24,17 @@ mount -t sysfs -o ro sysfs root/sys
 nmcli() { chroot root nmcli "$@"; }
 state() { nmcli --terse --fields DEVICE,STATE device 2>/dev/null | sed -n "s/^$1://p"; }
 await() { for _ in {1..100}; do [ "$(state observed)" != "$1" ] || return 0; sleep 0.2; done; }
-show() { for name in observed excluded; do echo "$1 $name: $(state $name), $(ip -4 -oneline address show dev $name | grep -c .)"; done; }
+show() { for name in observed excluded; do echo "$1 $name: $(ip -4 -oneline address show dev $name | grep -c .)"; done; }
 ip link add observed up type bridge; ip address add 10.244.0.1/24 dev observed
 ip link add excluded up type bridge; ip address add 10.244.1.1/24 dev excluded
 mkdir root/run/dbus
 chroot root dbus-daemon --system
 chroot root /usr/sbin/NetworkManager
 chroot root /usr/sbin/NetworkManager --version
-await 'connected (externally)'; show before
+await 'connected (externally)'; state observed; show before
 nmcli networking off; await unmanaged
-nmcli networking on; await disconnected; show after
+nmcli networking on; sleep 10; show after
 R
 unshare --mount --net --uts --pid --fork --kill-child --mount-proc bash run.sh | tee seen
-printf '%s\n' 1.52.1 'before observed: connected (externally), 1' 'before excluded: unmanaged, 1' 'after observed: disconnected, 0' \
-  'after excluded: unmanaged, 1' | cmp -s - seen || { echo "this has changed"; exit 1; }
+printf '%s\n' 1.52.1 'connected (externally)' 'before observed: 1' 'before excluded: 1' 'after observed: 0' 'after excluded: 1' |
+  cmp -s - seen || { echo "this has changed"; exit 1; }

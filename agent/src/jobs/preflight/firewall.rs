@@ -64,15 +64,15 @@ impl Firewalls {
 }
 
 impl Checks<'_> {
-    /// Reads the rules of ufw, firewalld and any other firewall that drops forwarded packets.
+    /// Reads the rules of ufw, firewalld and any other iptables firewall.
     pub(super) async fn read_firewalls(&self) -> Firewalls {
         let (host, mut rulesets) = (self.host, Vec::new());
         let is_ipv6 = subnets(&self.requirements.service_subnet).next().is_some_and(|it| it.addr().is_ipv6());
         let iptables = if is_ipv6 { "ip6tables" } else { "iptables" };
         let has_ufw = value_of(&self.settings_in("/etc/ufw/ufw.conf"), "ENABLED") == Some("yes");
         // The whole table is large with some network plugins.
-        let drops = async || output(host, iptables, &["-S", "FORWARD"]).await.iter().any(|it| it == "-P FORWARD DROP");
-        if host.has_program(iptables) && (has_ufw || drops().await) {
+        let refuses = async |chain| Ruleset::of_iptables(&output(host, iptables, &["-S", chain]).await).can_block();
+        if host.has_program(iptables) && (has_ufw || refuses("INPUT").await || refuses("FORWARD").await) {
             let owner = if has_ufw { Owner::Ufw } else { Owner::Iptables };
             rulesets.push((owner, Ruleset::of_iptables(&output(host, iptables, &["-S"]).await)));
         }

@@ -118,12 +118,30 @@ async fn ufw_blocks_only_what_no_rule_may_accept() {
 }
 
 #[tokio::test]
+async fn plain_iptables_blocks_by_its_policy_or_by_a_last_rule() {
+    let ssh = "-A INPUT -i lo -j ACCEPT\n-A INPUT -p tcp -m state --state NEW -m tcp --dport 22 -j ACCEPT";
+    for (rules, ports) in [
+        ("-P INPUT DROP", ALL_PORTS),
+        ("-A INPUT -j REJECT --reject-with icmp-host-prohibited", ALL_PORTS),
+        ("-A INPUT -s 192.0.2.0/24 -j ACCEPT\n-A INPUT -j DROP", ""),
+        ("-A INPUT -s 198.51.100.7/32 -j DROP", ""),
+    ] {
+        let start = |host: &TestHost| {
+            install(host, &["iptables"]);
+            host.stub("iptables -S", 0, &format!("{ssh}\n{rules}"));
+        };
+        assert_eq!(blocked(start).await, (ports.to_owned(), false), "{rules}");
+    }
+}
+
+#[tokio::test]
 async fn firewalld_blocks_only_what_no_rule_may_accept() {
     for (zones, rules, ports, blocks_pods) in [
         ("", "", ALL_PORTS, true),
         ("", "tcp dport { 6443, 10000-10300 } ct state { new, untracked } accept", "2379/tcp, 2380/tcp", true),
         ("ip saddr 192.0.2.0/24 jump trusted", "", "", true),
         ("ip saddr 10.244.0.0/16 goto trusted", "", ALL_PORTS, false),
+        ("ip saddr 10.244.0.0/16 ip daddr 192.0.2.0/24 jump trusted", "", ALL_PORTS, true),
         ("ip saddr @nodes jump trusted", "", "", false),
         ("iifname \"cni0\" jump trusted", "", ALL_PORTS, false),
     ] {

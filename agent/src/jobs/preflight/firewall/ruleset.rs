@@ -40,7 +40,8 @@ pub(super) struct Networks {
 enum Field {
     Protocol,
     Port,
-    Source,
+    /// The source or the destination. Both ends of the traffic are nodes, or both are Pods.
+    Address,
     InInterface,
     OutInterface,
     /// The state or the status of the connection.
@@ -79,7 +80,7 @@ fn iptables_rule(line: &str) -> Option<(String, Rule)> {
             _ if before == "!" => continue,
             "-p" => Field::Protocol,
             "--dport" | "--dports" => Field::Port,
-            "-s" => Field::Source,
+            "-s" | "-d" => Field::Address,
             "-i" => Field::InInterface,
             "-o" => Field::OutInterface,
             "--ctstate" | "--state" => Field::State,
@@ -106,7 +107,7 @@ fn nftables_rule(line: &str) -> Option<Rule> {
             "icmp" | "icmpv6" if value == "type" => (Field::Protocol, key),
             "l4proto" => (Field::Protocol, value),
             "dport" => (Field::Port, value),
-            "saddr" => (Field::Source, value),
+            "saddr" | "daddr" => (Field::Address, value),
             "iifname" => (Field::InInterface, value),
             "oifname" => (Field::OutInterface, value),
             "state" | "status" => (Field::State, value),
@@ -134,7 +135,7 @@ impl Networks {
             (Field::Protocol, Traffic::BetweenPods) => ["tcp", "6", "udp", "17"].contains(&value),
             (Field::Port, Traffic::Port(port)) => may_contain(value, port),
             (Field::Port, _) => true,
-            (Field::Source, _) => self.may_come_from(traffic, value),
+            (Field::Address, _) => self.may_end_in(traffic, value),
             (Field::InInterface | Field::OutInterface, _) if value == "lo" => false,
             (Field::InInterface, Traffic::BetweenPods) => !is_among(&FOREIGN_BRIDGES),
             (Field::InInterface, _) => !is_among(&CNI_INTERFACE_PREFIXES),
@@ -142,17 +143,17 @@ impl Networks {
         }
     }
 
-    /// Excludes only a `source` that is known to be the other kind of network. Nodes may be in several
+    /// Excludes only an address `range` that is known to be the other kind of network. Nodes may be in several
     /// subnets, and a network plugin may have its own address pools.
-    fn may_come_from(&self, traffic: Traffic, source: &str) -> bool {
-        let Ok(source) = source.parse::<IpNet>().or_else(|_| source.parse::<IpAddr>().map(IpNet::from)) else {
+    fn may_end_in(&self, traffic: Traffic, range: &str) -> bool {
+        let Ok(range) = range.parse::<IpNet>().or_else(|_| range.parse::<IpAddr>().map(IpNet::from)) else {
             return true;
         };
-        let overlaps = |network: &IpNet| network.contains(&source) || source.contains(network);
+        let overlaps = |network: &IpNet| network.contains(&range) || range.contains(network);
         if traffic == Traffic::BetweenPods {
             self.pods.is_empty() || self.pods.iter().any(overlaps) || !self.nodes.iter().any(overlaps)
         } else {
-            self.nodes.iter().any(overlaps) || !self.pods.iter().any(|pods| pods.contains(&source))
+            self.nodes.iter().any(overlaps) || !self.pods.iter().any(|pods| pods.contains(&range))
         }
     }
 }
@@ -164,7 +165,10 @@ impl Ruleset {
             return Self::default();
         }
         let dropping = |chain: &'static str| lines.contains(&format!("-P {chain} DROP")).then_some(chain);
-        let mut ruleset = Self { input: dropping("INPUT"), forward: dropping("FORWARD"), ..Self::default() };
+        // RHEL's iptables service and some cloud images end the chain with a rule instead.
+        let refuses_all = |line: &String| line == "-A INPUT -j DROP" || line.starts_with("-A INPUT -j REJECT");
+        let input = dropping("INPUT").or_else(|| lines.iter().any(refuses_all).then_some("INPUT"));
+        let mut ruleset = Self { input, forward: dropping("FORWARD"), ..Self::default() };
         for line in lines {
             if let Some(chain) = line.strip_prefix("-N ") {
                 ruleset.chains.entry(chain.to_owned()).or_default();
@@ -188,6 +192,11 @@ impl Ruleset {
             chains.entry(current.to_owned()).or_default().extend(nftables_rule(line));
         }
         Self { chains, input: Some("filter_INPUT"), forward: Some("filter_FORWARD") }
+    }
+
+    /// Checks whether a chain refuses what no rule accepts.
+    pub(super) const fn can_block(&self) -> bool {
+        self.input.is_some() || self.forward.is_some()
     }
 
     /// Checks whether it is certain that no rule accepts `traffic`.
