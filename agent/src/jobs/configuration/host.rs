@@ -92,6 +92,22 @@ pub(crate) fn write_network_files(host: &dyn Host, directory: &str, files: &Netw
     unwanted.try_for_each(|name| host.remove(&format!("{directory}/{name}")))
 }
 
+/// Keeps a boot from waiting for an interface that `files` have taken over. Since version 1.1, netplan makes
+/// systemd-networkd-wait-online wait for an address on the interfaces of the machine's own files, which the port of a
+/// bond or a bridge never gets.
+fn override_wait_online(host: &dyn Host, files: &NetworkFiles) -> io::Result<()> {
+    const OF_NETPLAN: &str = "/run/systemd/system/systemd-networkd-wait-online.service.d/10-netplan.conf";
+    const OWN: &str = "/usr/local/lib/systemd/system/systemd-networkd-wait-online.service.d/20-muster.conf";
+    const TEXT: &str = "[Service]\nExecStart=\nExecStart=/lib/systemd/systemd-networkd-wait-online --any --operational-state=routable\n";
+    if files.is_empty() {
+        if host.exists(OWN) { host.remove(OWN) } else { Ok(()) }
+    } else if read_text(host, OF_NETPLAN).contains("ExecStart=") {
+        host.write_atomic(OWN, 0o644, TEXT.as_bytes())
+    } else {
+        Ok(())
+    }
+}
+
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct OwnFile {
     pub(crate) subsystem: Subsystem,
@@ -162,6 +178,7 @@ impl HostRecord {
         self.stale.insert(Subsystem::Network);
         self.save(host)?;
         write_network_files(host, NETWORK_DIR, &self.network.files)?;
+        override_wait_online(host, &self.network.files)?;
         self.files.retain(|_, own| own.subsystem != Subsystem::Network);
         for (name, text) in &self.network.files {
             let own = OwnFile { subsystem: Subsystem::Network, sha256: sha256(text.as_bytes()), replaced: None };

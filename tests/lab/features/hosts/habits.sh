@@ -5,7 +5,7 @@
 # systemd-resolved, cloud-init's netplan file, unattended-upgrades, needrestart and ufw. Both join only after the printed fixes for their firewalls.
 #
 #   findings   the status names automatic updates and reboots, and a firewall that has lost its rules
-#   settings   chrony gets the time servers, the network replaces cloud-init's, and NetworkManager's port is refused
+#   settings   chrony gets the time servers, a bridge replaces cloud-init's network, and NetworkManager's port is refused
 #   patch      a patch waits for unattended-upgrades, and keeps needrestart from restarting services. The settings outlast its reboots
 #   upgrade    both machines are upgraded from packages. It cannot be undone
 set -euo pipefail
@@ -28,7 +28,8 @@ LAB=$(realpath "$K8S_LAB/..") PLANES=(n1) WORKERS=(n2) SOURCE=()
 # shellcheck source=tests/lab/prepare/rpm.sh
 . "$HERE/prepare/rpm.sh"
 NETPLAN_FILE=/etc/netplan/50-cloud-init.yaml
-NETWORK='{ ethernets: { eth0: { addresses: ["{address}/24"], routes: [{ to: "default", via: "192.0.2.1" }],
+NETWORK='{ ethernets: { eth0: { dhcp4: false } }, bridges: { br0: { interfaces: ["eth0"], parameters: { stp: false },
+  addresses: ["{address}/24"], routes: [{ to: "default", via: "192.0.2.1" }],
   nameservers: { addresses: ["192.0.2.1"], search: ["cluster.test"] } } } }'
 
 # --- Packages
@@ -75,7 +76,8 @@ findings() { # NODE
     | select(.check | test("Automatic|Firewall|Forward|NameServers|NetworkManager"))'
 }
 checks() { findings "$1" | jq -r '.check + if .fatal then "!" else "" end' | sort | xargs; } # NODE: errors end with !
-inspect() { muster node inspect "$1" >/dev/null && checks "$1"; }                            # NODE
+has_inspected() { [ "$(count ' inspect +(Waiting|Running)' muster job list "$1")" = 0 ]; }   # NODE
+inspect() { muster node inspect "$1" &>/dev/null && retry 30 has_inspected "$1" && checks "$1"; } # NODE
 # Runs the commands in the fixes of a node's findings, as they are printed.
 run_fixes() { # NODE CHECK-PATTERN
   local commands
@@ -168,6 +170,7 @@ test_patch() {
   # After a restart by needrestart, no service would run replaced code.
   check "both have rebooted for it" "$(has_rebooted n1 "${boots[0]}") $(has_rebooted n2 "${boots[1]}")" "yes yes"
   ! is_selected settings || check_settings
+  check "the boot of n2 has not waited for an address on the bridge's port" "$(node exec n2 systemctl is-active systemd-networkd-wait-online)" active
   check_eventually 90 "the Pods reach each other" yes pods_reach_each_other
 }
 

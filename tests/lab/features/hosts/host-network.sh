@@ -256,26 +256,29 @@ test_bridge() {
 
 test_port() {
   local port='.pools[1].nodes[0].host.network.ethernets.storage' original=52:54:02:00:00:01 other=52:54:02:00:00:02
-  # Prints the port's name, its MAC address and an offload.
+  # Prints the port's name, its MAC address and an offload of eth2.
   properties() {
     local name
-    name=$(node exec n2 ip -brief link show | grep 52:54:02 | cut -d@ -f1)
-    echo "$name $(attributes "$name" address) $(node exec n2 ethtool --show-features "$name" | awk '/^generic-receive-offload/ { print $2 }')"
+    name=$(node exec n2 ip -brief link show type macvlan | cut -d@ -f1)
+    echo "$name $(attributes "$name" address) $(node exec n2 ethtool --show-features eth2 | awk '/^generic-receive-offload/ { print $2 }')"
   }
   reported_macs() { muster get nodes -o json | jq -r '.items[].facts | select(.hostname == "n2").macs[]' | grep 52:54:02; }
-  in_lab ip link add to-storage up master br0 type veth peer name eth1 address "$original" netns muster-lab-n2
-  edit "$port"' = { match: { macaddress: "'$original'", driver: "veth" }, "set-name": "lan0", macaddress: "'$other'", "large-receive-offload": true }'
+  in_lab ip link add link br0 name eth1 address "$original" netns muster-lab-n2 type macvlan
+  # A macvlan has the offloads of its parent.
+  node exec n2 ip link add eth2 type ifb
+  edit "$port"' = { match: { driver: "macvlan" }, "set-name": "lan0", macaddress: "'$other'", "large-receive-offload": true }'
   check_fails "an offload that the driver lacks stops the rollout" roll_out
   check_output 'the port lan0 does not accept on for large-receive-offload'
-  edit "$port"' |= del(."large-receive-offload") + { "generic-receive-offload": true, optional: true,
-    addresses: ["198.51.100.12/24"], routes: [{ to: "203.0.113.128/25", via: "198.51.100.99" }] }'
+  edit "$port"' |= del(."large-receive-offload") + { optional: true,
+    addresses: ["198.51.100.12/24"], routes: [{ to: "203.0.113.128/25", via: "198.51.100.99" }] }
+    | .pools[1].nodes[0].host.network.ethernets.eth2 = { "generic-receive-offload": false, optional: true }'
   check_fails "a renamed port with a wrong gateway stops the rollout" roll_out
   check_output 'the gateway 198.51.100.99 does not answer on lan0' 'has its previous settings'
-  check "the port has its previous properties" "$(properties)" "eth1 $original off"
+  check "the port has its previous properties" "$(properties)" "eth1 $original on"
 
   edit "$port"' |= (del(.macaddress) | .routes = [{ to: "203.0.113.128/25", "advertised-mss": 1300 }])'
   check_succeeds "a name and an offload are rolled out" roll_out
-  check "the port has them" "$(properties)" "lan0 $original on"
+  check "the port has them" "$(properties)" "lan0 $original off"
   check "its route has the MSS" "$(count 'dev lan0 .* advmss 1300' node exec n2 ip route)" 1
   check "a boot does not wait for it" "$(count 'Required For Online: no' node exec n2 networkctl status lan0)" 1
   # The lab's machines run no udev, so its test mode stands for a boot.
@@ -286,14 +289,14 @@ test_port() {
 
   edit "$port.macaddress = \"$other\""
   check_succeeds "a MAC address is rolled out" roll_out
-  check "the port has it" "$(properties)" "lan0 $other on"
+  check "the port has it" "$(properties)" "lan0 $other off"
   node exec n2 systemctl restart muster-agent
   check_eventually 30 "a new agent identifies the machine by the original" "$original" reported_macs
 
   revert
-  check "without them in the cluster file, the port has its original properties" "$(properties)" "eth1 $original off"
+  check "without them in the cluster file, the port has its original properties" "$(properties)" "eth1 $original on"
   check "and no address" "$(count 198.51.100.12 node exec n2 ip address)" 0
-  node exec n2 ip link delete eth1
+  node exec n2 sh -c 'ip link delete eth1; ip link delete eth2'
 }
 
 # Rolls out a wrong gateway, and runs FUNCTION for the worker that tries it.
