@@ -121,8 +121,10 @@ impl Output {
     /// Returns the line that explains a failure: the last one of standard error, or else of standard output.
     /// The order in which the two pipes were read does not matter.
     pub(crate) fn error_line(&self) -> Option<&String> {
-        // Before 1.34, kubeadm prints this hint after its error.
-        let lines = self.lines.iter().filter(|it| !it.trim().is_empty() && !it.starts_with("To see the stack trace"));
+        // kubeadm before 1.34 and `apt-get update` print these after the cause.
+        let is_summary =
+            |line: &str| ["To see the stack trace", "E: Some index files failed"].iter().any(|it| line.starts_with(it));
+        let lines = self.lines.iter().filter(|line| !line.trim().is_empty() && !is_summary(line));
         lines.max_by_key(|line| !self.stdout.contains(line))
     }
 }

@@ -16,8 +16,8 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(300);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 fn is_lock_error(line: &str) -> bool {
-    line.starts_with("E: Could not get lock")
-        || (line.starts_with("dpkg: error:") && line.contains("locked by another process"))
+    // dpkg 1.22 names the program after these words, and earlier versions "another process".
+    line.starts_with("E: Could not get lock") || (line.starts_with("dpkg: error:") && line.contains("locked by "))
 }
 
 impl RealHost {

@@ -183,7 +183,8 @@ impl Upgrade<'_> {
     /// failed package lookup or download.
     fn with_repository_advice(&self, manager: Manager, outcome: JobResult) -> JobResult {
         let minor = minor(&self.target.version).unwrap_or_default();
-        let is_signature = |why: &str| ["signed", "signature", "gpg"].iter().any(|it| why.to_lowercase().contains(it));
+        let is_signature =
+            |why: &str| ["signed", "signature", "signing key", "gpg"].iter().any(|it| why.to_lowercase().contains(it));
         let advice = match self.repository_url(manager) {
             Some(_) if matches!(&outcome, JobResult::Failed(failure) if is_signature(&failure.message)) => {
                 "Check spec.kubernetes.packageRepository.signingKey, and the machine's clock. If the key has been \
