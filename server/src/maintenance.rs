@@ -8,6 +8,5 @@ pub mod encryption;
 mod endpoint;
 pub mod generations;
 pub mod kubernetes;
-mod order;
 pub mod rollout_plan;
 pub mod wire;

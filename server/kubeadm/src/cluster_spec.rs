@@ -108,7 +108,8 @@ fn check_gate_expressions(spec: &ClusterSpec, faults: &mut Faults) {
         for (at, gate) in pool.health_gate.objects.iter().enumerate() {
             if seen.len() < OBJECT_GATES_MAX && seen.insert(&gate.all) {
                 let field = format!("spec.pools[{pool_at}].healthGate.objects[{at}].all");
-                faults.check(&field, GateExpression::parse(&gate.all).map(drop));
+                let parsed = GateExpression::parse(&gate.all).map_err(|why| format!("the expression {why}"));
+                faults.check(&field, parsed.map(drop));
             }
         }
     }

@@ -1,6 +1,8 @@
 //! Renders the status of upgrades, drains and reboots for the admin API, including the reasons why
 //! they are waiting.
 
+mod order;
+
 use std::collections::BTreeMap;
 
 use muster_model::configuration::difference::{Difference, keep_lines};
@@ -69,7 +71,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         held_places: crate::power::wire::held_places(state, cluster, now_ms),
         pending_power_cuts: crate::power::wire::pending_cuts(state, cluster, now_ms),
         failed_patches: failed_patches(state, cluster),
-        order: super::order::render(state, cluster, now_ms),
+        order: order::render(state, cluster, now_ms),
         ..ClusterMaintenance::default()
     };
     if let Some(maintenance_plan) = &maintenance_plan {
@@ -321,7 +323,7 @@ impl WaitFormatter<'_> {
                 None => format!("the cluster is paused; to continue, run `muster cluster resume {name}`"),
             },
             Wait::Window => format!("waiting for the maintenance window: {}", cluster.spec.maintenance.join(", ")),
-            Wait::Order => super::order::describe_wait(state, cluster),
+            Wait::Order => order::describe_wait(state, cluster),
             Wait::Etcd | Wait::EtcdTooOld => self.etcd(),
             Wait::NodeAhead => "the backup that holds this rollout is older than the cluster".to_owned(),
             Wait::KeyCheck(at) => self.through_link(&format!(

@@ -72,13 +72,13 @@ fn closed_gate_holds_back_neither_the_reboot_nor_the_removal_of_a_node_that_is_d
     let (fleet, page) = (Fleet::of(1)?, page()?);
     let machines = degraded_cluster(&fleet, &page)?;
     fleet.run_ok(&["cluster", "apply", "-f", &fleet.servers[0].home().join("prod.yaml").to_string_lossy()])?;
-    machines[0].report_fault(&fleet.servers[0], "Volume=degraded Unavailable=w1")?;
+    machines[1].set_fault("KubeletDown")?;
     fleet.run_ok(&["node", "reboot", "w1", "--yes", "--no-wait"])?;
     fleet.wait_for_output(&["events"], &["cordoning and draining the node: reboot"])?;
-    machines[0].report_fault(&fleet.servers[0], "Volume=degraded")?;
+    machines[1].set_fault("")?;
     fleet.wait_for_output(&["describe", "node", "w1"], &["last reboot ended"])?;
 
-    machines[0].report_fault(&fleet.servers[0], "Volume=degraded Unavailable=w2")?;
+    machines[2].set_fault("KubeletDown")?;
     fleet.run_ok(&["node", "remove", "w2", "--yes", "--timeout", "2m"]).map(drop)
 }
 
@@ -90,7 +90,7 @@ fn validate_names_a_wrong_expression_and_refuses_secrets() -> Result<()> {
     fs::write(directory.path().join("prod.yaml"), format!("{file}{gate}"))?;
     let output = Shell::at(directory.path()).run_line("muster cluster validate -f prod.yaml")?;
     let printed = one_line(&format!("{}{}", output.stdout, output.stderr));
-    let reasons = ["objects[0].all", "names stats", "cannot read Secrets"];
+    let reasons = ["prod.yaml:13:57: the expression names stats", "cannot read Secrets"];
     ensure!(output.code != 0 && reasons.iter().all(|reason| printed.contains(reason)), "{output:?}");
     Ok(())
 }

@@ -54,7 +54,7 @@ impl<'a> Holders<'a> {
             Wait::Domain(at) => self.machines(|it| it.holds_domain && it.domain != view.nodes[at].domain),
             Wait::LastNode(_) => self.machines(|it| view.pools[it.pool].usage.is_emptied() && it.is_in_cycle()),
             Wait::Canary(pool) => self.machines(|it| it.pool == pool && it.is_in_cycle() && !it.awaits_job()),
-            Wait::Objects(_) => self.machines(|it| view.gated_pools.contains(&it.pool) && it.is_in_cycle()),
+            Wait::Objects(_) => self.machines(|it| it.gated_pool.is_some() && it.is_in_cycle()),
             Wait::Workers(_) => self.machines(|it| !it.is_control_plane() && it.is_in_cycle()),
             Wait::ControlPlanes(at) | Wait::Recovery(at) => self.peer_of(at).into_iter().collect(),
             Wait::Removal(at) => self.of_removal(at).into_iter().collect(),

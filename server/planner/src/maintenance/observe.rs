@@ -96,9 +96,6 @@ pub(super) fn view_of(state: &State, cluster: &Cluster, nodes: &[&Node], now_ms:
         nodes: machines,
         canaries: steps.canaries,
         dns: dns::view(state, cluster, now_ms),
-        gated_pools: (0..cluster.spec.pools.len())
-            .filter(|at| cluster.spec.pools[*at].health_gate.has_objects())
-            .collect(),
     }
 }
 
@@ -163,6 +160,7 @@ fn node_view(state: &State, cluster: &Cluster, node: &Node, needs: JobKinds, now
     let is_held_back = |evicts| !expects_outage && cluster.blocking_condition(name, evicts).is_some();
     NodeView {
         pool: cluster.pool_index(node),
+        gated_pool: cluster.gated_pool(node).and_then(|pool| cluster.spec.pools.element_offset(pool)),
         domain: 0,
         holds_domain: state.holds_domain(cluster, node),
         role: node.placement().map_or(Role::Worker, |place| place.role),

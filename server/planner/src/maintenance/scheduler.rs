@@ -193,7 +193,7 @@ impl<'a> Scheduler<'a> {
                 self.pools[machine.pool].usage.is_last(machine.availability)
                     && self.pools.iter().any(|pool| pool.usage.is_emptied())
             }
-            (Rule::Objects, _) => self.starts_gated_cycle && view.gated_pools.contains(&machine.pool),
+            (Rule::Objects, _) => self.starts_gated_cycle && machine.gated_pool.is_some(),
             (Rule::Budget, true) => self.has_control_plane_cycle,
             (Rule::Exclusion, true) => self.restart == Restart::Planned,
             (Rule::Drains, true) => {
@@ -218,7 +218,7 @@ impl<'a> Scheduler<'a> {
             Rule::Concurrency | Rule::Budget | Rule::Exclusion | Rule::Quorum => Wait::ControlPlanes(at),
             Rule::LastNode => Wait::LastNode(at),
             Rule::Domain => Wait::Domain(at),
-            Rule::Objects => Wait::Objects(machine.pool),
+            Rule::Objects => Wait::Objects(machine.gated_pool.unwrap_or(machine.pool)),
             Rule::EtcdMember => Wait::Removal(at),
             Rule::Drains => Wait::Drains(at),
         });
@@ -495,7 +495,7 @@ impl<'a> Scheduler<'a> {
         let needs_sync = !machine.is_control_plane() && !self.view.has_fresh_sync && !is_urgent;
         self.plan.sync |= needs_sync;
         let violation = self.violation(at, Disruption::Evict, overrides);
-        let is_gated = self.view.gated_pools.contains(&machine.pool);
+        let is_gated = machine.gated_pool.is_some();
         // An open gate is read too, so that it stays open while the machine waits for something else.
         self.plan.reads_objects |= is_gated && violation.is_none_or(|rule| rule == Rule::Objects);
         if let Some(rule) = violation {

@@ -1,8 +1,6 @@
 //! The planner's input and output types. Machines are identified by their index in
 //! [`View::nodes`], and pools by their index in [`View::pools`].
 
-use std::collections::BTreeSet;
-
 use muster_model::JobKinds;
 use muster_state::{
     Message,
@@ -43,8 +41,6 @@ pub struct View {
     pub canaries: Canaries,
     /// What is known about the DNS replicas.
     pub dns: DnsView,
-    /// The pools that have gates on the cluster's objects.
-    pub gated_pools: BTreeSet<usize>,
 }
 
 /// What is known about the DNS replicas, for the jobs that restart a kubelet without a drain.
@@ -125,6 +121,8 @@ pub enum Etcd {
 pub struct NodeView {
     /// The index of the machine's pool in [`View::pools`].
     pub pool: usize,
+    /// The index of the pool whose gates on the cluster's objects apply to the machine, if any do.
+    pub gated_pool: Option<usize>,
     /// The number of the machine's maintenance domain.
     pub domain: usize,
     /// Whether the machine keeps that domain in use.

@@ -52,7 +52,7 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<Problem> {
         let fix = fix!["nothing begins before" => "muster cluster resume {name}"];
         all.push(Problem::of(Kind::Delayed, "maintenance is paused").with_fix(fix));
     }
-    all.extend(crate::maintenance::order::plan_warning(cluster, request));
+    all.extend(order_warning(inputs));
     if !request.options.ignores_window && !cluster.spec.maintenance.is_empty() {
         let now = if cluster.spec.is_in_maintenance_window(inputs.now_ms) { "" } else { ", currently closed" };
         let hours = cluster.spec.maintenance.join(", ");
@@ -62,6 +62,20 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<Problem> {
         );
     }
     all
+}
+
+/// Returns the warning in the plan of an upgrade of a cluster that follows others.
+fn order_warning(inputs: &Inputs<'_>) -> Option<Problem> {
+    let Inputs { cluster, request, .. } = inputs;
+    let after = cluster.spec.after.as_ref()?;
+    let (selector, version) = (after.clusters.as_str(), &request.releases.last()?.version);
+    if request.options.ignores_window {
+        let what = format!("--now overrides the order: the upgrade does not wait for the clusters {selector}");
+        return Some(Problem::of(Kind::Delayed, what));
+    }
+    let what =
+        format!("the upgrade begins once the clusters {selector} have run {version}, healthy, for {}", after.soak);
+    Some(Problem::of(Kind::Delayed, what).with_fix(fix!["--now overrides the order"]))
 }
 
 /// Returns a warning about API downtime, if no other control plane can serve the API during the

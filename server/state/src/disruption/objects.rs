@@ -12,9 +12,14 @@ use crate::{
 };
 
 impl Cluster {
-    /// Returns the pool whose budget `node` uses, if it has gates on objects.
+    /// Returns the pool whose gates on objects apply to `node`: the one whose budget it uses, or else the one to which it
+    /// moves. One change can move both a node and its gate, as to rename a pool.
     pub fn gated_pool(&self, node: &Node) -> Option<&Pool> {
-        self.spec.pools.get(self.pool_index(node)).filter(|pool| pool.health_gate.has_objects())
+        let is_gated = |pool: &&Pool| pool.health_gate.has_objects();
+        if !self.has_object_gates() {
+            return None;
+        }
+        self.spec.pools.get(self.pool_index(node)).filter(is_gated).or_else(|| self.target_pool(node).filter(is_gated))
     }
 }
 

@@ -6,7 +6,7 @@ use muster_model::{maintenance::patch::PACKAGES_BYTES_MAX, release::VersionNumbe
 use serde::{Deserialize, Serialize};
 
 /// How often the leader confirms that a followed cluster is still healthy, in milliseconds.
-pub const CONFIRMATION_INTERVAL_MS: u64 = 5 * 60_000;
+pub const CONFIRMATION_INTERVAL_MS: u64 = 30_000;
 /// How long an observation counts, in milliseconds. Nobody has watched the cluster in a longer gap, as while all
 /// servers are down.
 const OBSERVATION_TTL_MS: u64 = 2 * CONFIRMATION_INTERVAL_MS;
@@ -92,8 +92,8 @@ impl Soak {
     }
 
     fn clock_at(&self, now_ms: u64) -> u64 {
-        let elapsed_ms = now_ms.saturating_sub(self.observed_ms).min(OBSERVATION_TTL_MS);
-        self.clock_ms + if self.health == Health::Healthy { elapsed_ms } else { 0 }
+        let elapsed_ms = now_ms.saturating_sub(self.observed_ms);
+        self.clock_ms + if self.health_at(now_ms) == Health::Healthy { elapsed_ms } else { 0 }
     }
 
     /// Returns for how many milliseconds the cluster has run `version` or a later one while it was healthy, or `None`

@@ -271,6 +271,17 @@ fn configuration_change_is_rolled_out_before_a_version_upgrade_that_was_requeste
 }
 
 #[test]
+fn move_waits_for_the_gate_of_the_new_pool_if_the_old_one_has_none() {
+    let mut fleet = configured();
+    let (mut update, last) = (fleet.list_in_last_pool(Some(4)), fleet.cluster().spec.pools.len() - 1);
+    let gate = json!({ "resource": "volumes.example.com", "all": "status.ok" });
+    update.spec.pools[last].health_gate.objects = vec![serde_json::from_value(gate).unwrap()];
+    fleet.world.done(update);
+    fleet.run();
+    assert!(fleet.step(&id(4)).is_none() && fleet.waits().contains(&Wait::Objects(last)), "{:?}", fleet.waits());
+}
+
+#[test]
 fn move_that_is_withdrawn_during_its_drain_reverts_the_host_settings() {
     let mut fleet = configured();
     fleet.has_budget = true;

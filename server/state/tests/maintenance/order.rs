@@ -133,10 +133,13 @@ fn soak_time_stops_while_the_health_is_unknown_and_starts_again_after_ill_health
 #[test]
 fn time_without_a_leader_does_not_count() {
     let mut fleet = Fleet::staging();
-    fleet.world.now_ms += 48 * HOUR_MS;
-    assert_eq!(fleet.soak().health_at(fleet.world.now_ms), Health::Unknown);
-    fleet.advance();
-    assert_eq!(fleet.soaked_minutes(OLD), Some(10));
+    fleet.pass_minutes(3);
+    for outage_ms in [65_000, 48 * HOUR_MS] {
+        fleet.world.now_ms += outage_ms;
+        assert_eq!(fleet.soak().health_at(fleet.world.now_ms), Health::Unknown);
+        fleet.advance();
+        assert_eq!(fleet.soaked_minutes(OLD), Some(3));
+    }
 }
 
 #[test]

@@ -5,8 +5,9 @@
 #   ungated  without the gate, a patch degrades both replicas
 #   patch    with the gate it does not, although the leader of three servers is killed between the two drains
 #   upgrade  nor does an upgrade from 1.33.4 to 1.34.3
+#   down     the closed gate holds back the reboot of a running node, but not the removal of one that is off
 set -euo pipefail
-SECTIONS=(ungated patch upgrade) TO=1.34.3
+SECTIONS=(ungated patch upgrade down) TO=1.34.3
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/../../sections.sh"
 K8S_LAB=$(dirname "$0")/../../../../target/lab/1.33.4
@@ -75,6 +76,21 @@ test_upgrade() {
   check_eventually 15 "the observer has seen each replica degraded, and never both" "n2 n3" degraded_since "$start"
 }
 
+test_down() {
+  local boot
+  add_gate
+  kubectl cordon n3
+  node off n3
+  check_eventually 120 "n3 is not Ready" 1 count NotReady kubectl get nodes
+  check "the volume is degraded" "$(tail -n 1 "$VOLUME/seen" | grep -o n3)" n3
+  check_succeeds "n3 is removed" muster node remove n3 --powered-off --yes --timeout 2m
+  boot=$(boot_id n2)
+  muster node reboot n2 --yes --no-wait
+  check_eventually 45 "the status names the volume" yes status_names_volume
+  check "n2 has neither been cordoned nor rebooted" "$(cordoned) $(boot_id n2)" " $boot"
+  muster node uncordon n2
+}
+
 set_up_packages() { # NODE
   use_suites "$1" lab
   node exec "$1" sh -c 'apt-get update && apt-get install --yes lab-fix' >>"$WORK/dpkg.log" 2>&1
@@ -101,4 +117,6 @@ retry 10 in_lab curl -sf "$APT_URL"
 for_each set_up_packages n2 n3
 start_volume
 run_sections
-if is_selected upgrade; then verify_cluster 1 2 "v$TO"; else verify_cluster 1 2; fi
+WORKER_COUNT=2
+! is_selected down || WORKER_COUNT=1
+if is_selected upgrade; then verify_cluster 1 $WORKER_COUNT "v$TO"; else verify_cluster 1 $WORKER_COUNT; fi

@@ -146,6 +146,7 @@ impl Cluster {
         let health = [(it.degraded, Health::BlocksAll), (it.unsafe_to_drain, Health::BlocksDrain)];
         let exemption = [(it.may_repair, Exemption::All), (it.ignores_addons, Exemption::Addons)];
         NodeView {
+            gated_pool: None,
             domain: 0,
             holds_domain: false,
             leaves_rollout: it.leaving.is_some(),

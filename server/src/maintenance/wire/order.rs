@@ -4,11 +4,9 @@
 use std::time::Duration;
 
 use muster_model::{duration, enums::OsUpdates, maintenance::patch::Package, release::VersionNumbers};
-use muster_proto::admin::v1::{ClusterOrder, Problem, problem::Kind};
-use muster_proto::fix;
+use muster_proto::admin::v1::ClusterOrder;
 use muster_state::{
     State,
-    command::StartRollout,
     order::record::{Health, Soak},
     record::Cluster,
 };
@@ -52,13 +50,4 @@ fn describe_soak(soak: &Soak, now_ms: u64) -> String {
 pub(super) fn describe_wait(state: &State, cluster: &Cluster) -> String {
     let blocker = state.order_blocker(cluster, state.now_ms);
     blocker.map_or_else(|| "waiting for the clusters in spec.after".to_owned(), |blocker| blocker.to_string())
-}
-
-/// Returns the warning in the plan of an upgrade that waits for other clusters.
-pub(super) fn plan_warning(cluster: &Cluster, request: &StartRollout) -> Option<Problem> {
-    let after = cluster.spec.after.as_ref().filter(|_| !request.options.ignores_window)?;
-    let (selector, version) = (after.clusters.as_str(), &request.releases.last()?.version);
-    let what =
-        format!("the upgrade begins once the clusters {selector} have run {version}, healthy, for {}", after.soak);
-    Some(Problem::of(Kind::Delayed, what).with_fix(fix!["--now overrides the order"]))
 }
