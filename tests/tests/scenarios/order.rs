@@ -161,8 +161,7 @@ fn production_never_starts_if_staging_is_deleted_during_the_soak_time() -> Resul
     for name in STAGING {
         site.fleet.run_ok(&["cluster", "delete", name, "--force", "--yes"])?;
     }
-    // The status of the whole fleet lists only its first problems.
-    site.fleet.wait_for_output(&["status"], &[" follows the clusters env=staging", NO_MATCH])?;
+    site.fleet.wait_for_output(&["status"], &["First: prod-1 follows the clusters env=staging", NO_MATCH])?;
     site.fleet.wait_for_output(&["cluster", "describe", "prod-1"], &["waiting for the clusters", NO_MATCH])?;
     site.fleet.wait_for_output(&["cluster", "describe", "prod-13"], &["waiting for the clusters", NO_MATCH])?;
     site.watch_production(soak + Duration::from_secs(10))

@@ -160,7 +160,7 @@ impl<'a> Steps<'a> {
     }
 
     /// Leaves out the nodes of an automatic patch that have not begun, once their versions no longer count as soaked.
-    /// A wait could last for ever, and would hold back the next patch.
+    /// A wait might never end, and would hold back the next patch.
     fn end_unsoaked_groups(&mut self, operation: &Operation) {
         for (index, group) in operation.groups.iter().enumerate() {
             let Some(why) = self.state.why_patch_is_unsoaked(operation, group, self.now_ms) else { continue };

@@ -47,6 +47,8 @@ pub(crate) async fn evaluate(
         let selected: BTreeSet<String> = clusters.iter().map(cluster_name).collect();
         nodes.retain(|node| selected.contains(&node.cluster));
     }
+    // Problems of one kind keep this order, and the status shows only the first ones.
+    clusters.sort_by_cached_key(cluster_name);
     muster_health::evaluate(&FleetView {
         nodes: nodes.iter().collect(),
         clusters: clusters.iter().collect(),

@@ -17,7 +17,7 @@ pub const READING_TTL_MS: u64 = 15_000;
 pub struct ObjectReading {
     /// The revision of the cluster's spec that had the gates.
     pub revision: u64,
-    /// What was found.
+    /// Whether all objects satisfied the pool's gates, or else the first failure.
     pub verdict: ObjectVerdict,
 }
 

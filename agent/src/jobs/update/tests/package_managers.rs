@@ -38,7 +38,7 @@ impl Machine {
         let managers = crate::lab_program("../../managers");
         let root = tempfile::tempdir_in(&managers).unwrap();
         // Nothing writes to the linked files in /usr.
-        let copy = r#"chmod 755 "$1"; cp -al usr "$1"; cp -a bin sbin lib lib64 dev etc root run tmp var "$1"; mkdir "$1/work""#;
+        let copy = r#"chmod 755 "$1"; cp -al usr "$1"; cp -a bin sbin lib lib64 dev etc root run tmp var "$1"; mkdir "$1/fixtures""#;
         let mut shell = Command::new("sh");
         assert!(
             shell
@@ -59,7 +59,7 @@ impl Machine {
 
     /// Runs commands that must succeed, and returns their output. No gpg-agent outlives their PID namespace.
     fn shell(&self, commands: &str) -> String {
-        let script = format!("{}\ncd /work\n{commands}", include_str!("package_managers.sh"));
+        let script = format!("{}\ncd /fixtures\n{commands}", include_str!("package_managers.sh"));
         let mut shell = Command::new("unshare");
         shell.args(["--pid", "--fork", "chroot"]).arg(self.root.path()).args(["bash", "-euc", &script]);
         let output = shell.env_remove("TMPDIR").output().unwrap();
@@ -67,14 +67,14 @@ impl Machine {
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     }
 
-    /// Returns an upgrade from a repository in /work, with the copies of the key that `keys` names.
+    /// Returns an upgrade from a repository in /fixtures, with the copies of the key that `keys` names.
     fn upgrade(&self, repository: &str, keys: &str) -> Upgrade<'_> {
         self.shell(&format!("cat {keys} >key"));
-        let signing_key = Some(SigningKey { url: "/work/key".to_owned(), sha256: String::new() });
+        let signing_key = Some(SigningKey { url: "/fixtures/key".to_owned(), sha256: String::new() });
         let target = Target {
             version: NEW.to_owned(),
             software: Some(SoftwareSource::Packages),
-            package_repository: Some(PackageRepository { url: format!("file:///work/{repository}"), signing_key }),
+            package_repository: Some(PackageRepository { url: format!("file:///fixtures/{repository}"), signing_key }),
             ..Target::default()
         };
         Upgrade::new(&self.kubeadm, &self.job, &self.reporter, target)

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Sourced inside the root file system of a test, in /work. Builds keys, packages and repositories.
+# Sourced inside the root file system of a test, in /fixtures. Builds keys, packages and repositories.
 
 # Runs gpg at an earlier time.
-gpg_at() { gpg --homedir /work/gnupg --batch --quiet --pinentry-mode loopback --passphrase '' --faked-system-time "$(date -d "$1" +%s)!" "${@:2}"; } # TIME ARGUMENT…
+gpg_at() { gpg --homedir /fixtures/gnupg --batch --quiet --pinentry-mode loopback --passphrase '' --faked-system-time "$(date -d "$1" +%s)!" "${@:2}"; } # TIME ARGUMENT…
 
 # Creates a key that expired 10 days ago as expired.asc, and its copy that was extended 20 days ago as extended.asc.
 create_key() {
@@ -31,12 +31,12 @@ publish() ( # DIRECTORY TIME
 )
 
 # Makes a repository the machine's own. With `file:`, apt would link to its lists instead of keeping them.
-use_repository() { echo "deb [signed-by=/work/extended.asc] copy:/work/$1 /" >/etc/apt/sources.list; } # DIRECTORY
+use_repository() { echo "deb [signed-by=/fixtures/extended.asc] copy:/fixtures/$1 /" >/etc/apt/sources.list; } # DIRECTORY
 
 # Builds signed.rpm, with a signature of today.
 signed_rpm() {
   printf '%s\n' 'Name: signed' 'Version: 1' 'Release: 1' 'Summary: Muster lab' 'License: Apache-2.0' 'BuildArch: noarch' %description . %files >spec
-  rpmbuild --quiet -bb -D '_rpmdir /work' spec
+  rpmbuild --quiet -bb -D '_rpmdir /fixtures' spec
   mv noarch/*.rpm signed.rpm
-  rpmsign -D '_gpg_name lab' -D '_gpg_path /work/gnupg' -D '__gpg /usr/bin/gpg' --addsign signed.rpm
+  rpmsign -D '_gpg_name lab' -D '_gpg_path /fixtures/gnupg' -D '__gpg /usr/bin/gpg' --addsign signed.rpm
 }
