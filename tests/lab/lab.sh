@@ -66,6 +66,17 @@ background() {
 }
 # Serves 192.0.2.1:6443 from the API servers of n1 to n3.
 start_balancer() { background "$HERE/fixtures/balancer.py" 2>>"$WORK/balancer.log"; }
+# Serves a version's binaries and checksums over HTTPS, as dl.k8s.io does, and sets BINARIES_URL to the template for --binaries-url.
+# It uses the registry's name and certificate, which all machines trust.
+serve_binaries() { # VERSION [DIRECTORY]
+  local lab
+  "$HERE/prepare.sh" --mirror "$1"
+  lab=$(dirname "$K8S_LAB")
+  background "$HERE/fixtures/https-files.py" 192.0.2.1 8444 "${2:-$lab/$1/mirror}" "$lab"/tls/registry.{crt,key} >"$WORK/binaries.log" 2>&1
+  retry 30 grep -x 8444 "$WORK/binaries.log" || die "cannot serve the binaries: $(cat "$WORK/binaries.log")"
+  # shellcheck disable=SC2034 # for the test
+  BINARIES_URL="https://$(sed -n '1s|/.*||p' "$K8S_LAB/images/names"):8444/release/v{version}/bin/linux/{arch}/{name}"
+}
 # Runs FUNCTION for each argument in parallel.
 for_each() { # FUNCTION ARGUMENT…
   local argument job jobs=()

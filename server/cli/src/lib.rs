@@ -41,6 +41,7 @@ pub mod common_args;
 pub mod console;
 pub mod context;
 pub mod doctor;
+mod download;
 pub mod enrolment;
 pub mod environment;
 mod escape;

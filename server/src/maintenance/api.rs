@@ -135,7 +135,10 @@ fn build_plan(server: &Server, upgrade_command: &StartRollout) -> Result<rollout
 }
 
 pub(crate) fn render(plan: rollout_plan::RolloutPlan, upgrade_command: &StartRollout) -> RolloutPlan {
+    let release =
+        |Release { version, files }| UpgradeRelease { version, files: files.into_iter().map(Into::into).collect() };
     RolloutPlan {
+        releases: upgrade_command.releases.iter().cloned().map(release).collect(),
         to: upgrade_command.releases.last().map_or(&plan.from, |release| &release.version).clone(),
         from: plan.from,
         control_planes: plan.machines.0,

@@ -263,7 +263,7 @@ impl<'a> Inputs<'a> {
     fn source(&self, release: &Release) -> &'static str {
         let has_bundle = |pool: &Pool| pool.install.software == Some(SoftwareSource::Bundle);
         match &self.cluster.spec.pools {
-            _ if !release.files.is_empty() => "the --files list",
+            _ if !release.files.is_empty() => "the listed files",
             pools if pools.iter().all(has_bundle) => "the uploaded bundle",
             pools if pools.iter().any(has_bundle) => "the uploaded bundle, or package repositories and registries",
             _ => "package repositories and registries",

@@ -7,6 +7,7 @@ mod admission;
 mod agent_failover;
 mod agent_upgrade;
 mod artifacts;
+mod binaries_url;
 mod certificates;
 mod charts;
 mod clocks;

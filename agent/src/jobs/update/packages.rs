@@ -99,7 +99,9 @@ impl Upgrade<'_> {
         } else {
             (
                 installer,
-                format!("{name} was not installed from a package called {name}: provide its binary with --files"),
+                format!(
+                    "{name} was not installed from a package called {name}: provide its binary with --binaries-url or --files"
+                ),
             )
         };
         found.ok_or_else(|| failed(Cause::PreflightFailed, message))

@@ -23,6 +23,7 @@ use serde::Serialize;
 use tempfile::NamedTempFile;
 
 use crate::console::{Console, Table};
+use crate::download::CHECKSUMS_BYTES_MAX;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::new_file;
@@ -30,8 +31,6 @@ use cache::Cache;
 use images::RegistryMirror;
 use releases::Release;
 
-/// The size limit of a checksum file, in bytes.
-const CHECKSUMS_BYTES_MAX: u64 = 1024 * 1024;
 /// The zstd level. Higher ones take much longer for a few percent.
 const COMPRESSION_LEVEL: i32 = 9;
 /// The base-2 logarithm of zstd's window for a release archive, whose binaries share much of their code.

@@ -47,9 +47,8 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
 }
 
 async fn apply_one(input: Input, args: &ApplyArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let release_files = rollout::read_files_option(&args.rollout, console)?;
-    let Prepared { spec, addons, mut request, is_running } =
-        Box::pin(prepare(input, args, release_files.as_ref(), session)).await?;
+    let sources = rollout::Sources::read(&args.rollout, console)?;
+    let Prepared { spec, addons, mut request, is_running } = Box::pin(prepare(input, args, &sources, session)).await?;
     let mut printed = Printed::default();
     let has_rollout = is_running && !args.dry_run;
     // The server plans the rollout again when it applies the file, and each plan checks all machines.
@@ -145,18 +144,18 @@ struct Prepared {
     is_running: bool,
 }
 
-/// Builds the request for `input`. `release_files` is the content of `--files`.
+/// Builds the request for `input`.
 async fn prepare(
     input: Input,
     args: &ApplyArgs,
-    release_files: Option<&rollout::Files>,
+    sources: &rollout::Sources,
     session: &Session,
 ) -> Result<Prepared, Failure> {
     let Input { spec, addons, files, .. } = input;
     let running = find_cluster(&spec.name, session).await?.filter(|cluster| cluster.initialised);
     let to = &spec.kubernetes.version;
-    let releases = match running.as_ref().and_then(|cluster| version_before(cluster, to)) {
-        Some(from) => rollout::releases(&from, &args.rollout.via, to, release_files)?,
+    let releases = match running.as_ref().and_then(|cluster| Some((cluster, version_before(cluster, to)?))) {
+        Some((cluster, from)) => Box::pin(sources.releases(cluster, &from, to, session)).await?,
         None => Vec::new(),
     };
     let request = ApplyClusterRequest {

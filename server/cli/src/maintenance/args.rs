@@ -94,6 +94,12 @@ pub struct RolloutArgs {
     /// By default, each machine uses its own package repositories and image registry.
     #[arg(long, value_name = "FILE")]
     pub files: Option<PathBuf>,
+    /// HTTPS URL of kubeadm, kubelet and kubectl, with {version}, {arch} and {name}
+    ///
+    /// This command downloads each file's checksum from its URL followed by .sha256, and the machines
+    /// accept no other content.
+    #[arg(long, value_name = "TEMPLATE", value_parser = super::binaries_url::parse)]
+    pub binaries_url: Option<String>,
     /// Roll out even outside the cluster's maintenance window and before the clusters that it follows,
     /// and skip the health gates on its objects
     #[arg(long)]

@@ -46,7 +46,10 @@ pub(crate) fn plan_with_goal(name: &str, goal: &str, plan: &RolloutPlan) -> Stri
     let steps =
         plan.steps.iter().map(|step| format!("  {:<9} {:>6}  {}", step.version, about(step.seconds), step.text));
     let warnings = plan.warnings.iter().map(|warning| format!("  warning: {warning}"));
-    [head].into_iter().chain(steps).chain(warnings).map(|line| plain(&line)).collect::<Vec<_>>().join("\n")
+    let files = plan.releases.iter().flat_map(|release| {
+        release.files.iter().map(move |file| format!("  {:<9} sha256:{}  {}", release.version, file.sha256, file.url))
+    });
+    [head].into_iter().chain(steps).chain(files).chain(warnings).map(|line| plain(&line)).collect::<Vec<_>>().join("\n")
 }
 
 /// Formats a rollout's progress, such as `upgrade to v1.34.3: kubelets, 12 of 40 machines`.

@@ -11,6 +11,7 @@ use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, plain, plain_lines, read_file};
 use crate::exit::{Exit, Failure};
 use crate::maintenance::args::{RolloutArgs, UpgradeArgs};
+use crate::maintenance::binaries_url::{PublishedBinaries, architectures};
 use crate::maintenance::output::rollout_plan;
 use crate::selection::ChangeArgs;
 use crate::selection::change::{self, Change, Plan, PlanVerdict, Submitted, Until};
@@ -30,13 +31,13 @@ pub(crate) async fn upgrade(
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let upgrade = Upgrade { args, files: read_files_option(&args.rollout, console)? };
+    let upgrade = Upgrade { args, sources: Sources::read(&args.rollout, console)? };
     if args.change.clusters.selector.is_some() {
         let until = Until::unless(args.no_wait);
         return Box::pin(change::run_on_selection(&upgrade, (&args.change, chosen), until, session, console)).await;
     }
     let cluster = session.chosen_cluster(args.change.clusters.name.as_deref().or(chosen)).await?;
-    let (name, request) = (plain(&show::cluster_name(&cluster)), upgrade.request(&cluster)?);
+    let (name, request) = (plain(&show::cluster_name(&cluster)), Box::pin(upgrade.request(&cluster, session)).await?);
     let spinner = console.spinner("inspecting the cluster");
     let (plan, resource) = (plan(&request, session).await?, format!("cluster/{name}"));
     drop(spinner);
@@ -60,16 +61,15 @@ pub(crate) async fn upgrade(
 /// The upgrade that a command line requests.
 struct Upgrade<'a> {
     args: &'a UpgradeArgs,
-    /// The content of `--files`.
-    files: Option<Files>,
+    sources: Sources,
 }
 
 impl Upgrade<'_> {
-    fn request(&self, cluster: &Cluster) -> Result<UpgradeClusterRequest, Failure> {
+    async fn request(&self, cluster: &Cluster, session: &Session) -> Result<UpgradeClusterRequest, Failure> {
         let (args, from) = (self.args, show::spec(cluster).kubernetes.version);
         Ok(UpgradeClusterRequest {
             request_id: request_id(),
-            releases: releases(&from, &args.rollout.via, &args.to, self.files.as_ref())?,
+            releases: self.sources.releases(cluster, &from, &args.to, session).await?,
             cluster: cluster.id.clone(),
             options: Some(args.rollout.options()),
         })
@@ -90,7 +90,7 @@ impl Change for Upgrade<'_> {
         session: &Session,
         console: &mut Console,
     ) -> Result<Plan<Self::Request>, Failure> {
-        let request = self.request(&cluster)?;
+        let request = Box::pin(self.request(&cluster, session)).await?;
         let _spinner = console.spinner("inspecting the cluster");
         let planned = Box::pin(plan(&request, session)).await?;
         let verdict = match check_blockers(&planned) {
@@ -131,12 +131,42 @@ pub(crate) fn check_blockers(plan: &RolloutPlan) -> Result<(), Failure> {
     Err(Failure::new(Exit::Invalid, format!("the rollout cannot begin:{reasons}{keep}")))
 }
 
-/// Reads the file that `--files` names, if any.
-///
-/// # Errors
-/// Fails if it is unreadable or invalid.
-pub(crate) fn read_files_option(args: &RolloutArgs, console: &mut Console) -> Result<Option<Files>, Failure> {
-    args.files.as_deref().map(|path| read_files(path, console)).transpose()
+/// The intermediate versions and the files that a command line names for its upgrades.
+pub(crate) struct Sources {
+    via: Vec<String>,
+    /// The content of `--files`.
+    files: Option<Files>,
+    binaries: Option<PublishedBinaries>,
+}
+
+impl Sources {
+    /// Reads the file that `--files` names, if any.
+    ///
+    /// # Errors
+    /// Fails if it is unreadable or invalid.
+    pub(crate) fn read(args: &RolloutArgs, console: &mut Console) -> Result<Self, Failure> {
+        let files = args.files.as_deref().map(|path| read_files(path, console)).transpose()?;
+        Ok(Self { via: args.via.clone(), files, binaries: args.binaries_url.clone().map(PublishedBinaries::new) })
+    }
+
+    /// Returns the [`releases`] of an upgrade of `cluster`, with the binaries of `--binaries-url`.
+    ///
+    /// # Errors
+    /// Fails if a version has no files, or a checksum cannot be downloaded.
+    pub(crate) async fn releases(
+        &self,
+        cluster: &Cluster,
+        from: &str,
+        to: &str,
+        session: &Session,
+    ) -> Result<Vec<UpgradeRelease>, Failure> {
+        let mut all = releases(from, &self.via, to, self.files.as_ref())?;
+        if let Some(binaries) = &self.binaries {
+            let nodes = Box::pin(session.nodes_in(&cluster.id)).await?;
+            binaries.add_to(&mut all, &architectures(&nodes)?).await?;
+        }
+        Ok(all)
+    }
 }
 
 fn with_v_prefix(version: &str) -> String {

@@ -8,9 +8,10 @@
 #   local-changes  OIDC, audit and encryption flags and kubelet settings were added by hand. The printed lines keep them.
 #   addons         CoreDNS and kube-proxy were changed by hand. That is drift, until an add-on declares the changes.
 #   webhook        An admission webhook rejects all Pods. The control plane is not touched.
+#   changed-file   A binary of --binaries-url differs from the checksum in the plan. Publishing its new checksum does not help.
 #   upgrade        The upgrade succeeds, and keeps the settings of `local-changes` and `addons`.
 set -euo pipefail
-SECTIONS=(feature-gate download unknown-minor no-space local-changes addons webhook upgrade) FROM=1.33.4 TO=1.34.3
+SECTIONS=(feature-gate download unknown-minor no-space local-changes addons webhook changed-file upgrade) FROM=1.33.4 TO=1.34.3
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/../../sections.sh"
 K8S_LAB=$(dirname "$0")/../../../../target/lab/$FROM
@@ -165,6 +166,25 @@ END
   kubectl delete validatingwebhookconfiguration policy
 }
 
+test_changed-file() {
+  local file=$WORK/site/release/v$TO/bin/linux/amd64/kubeadm before planned operation
+  before=$(api_server) planned=$(<"$file.sha256")
+  rm "$file"
+  echo changed >"$file"
+  check_succeeds "the upgrade starts" muster cluster upgrade lab --to "v$TO" --binaries-url "$BINARIES_URL" --yes --no-wait
+  check_output "sha256:$planned  https://.*/amd64/kubeadm"
+  operation=$(last_operation upgrade)
+  check_fails "it stops" muster operation wait "$operation" --timeout 5m
+  check_output "kubeadm has the SHA-256 [0-9a-f]+, not $planned"
+  rm "$file.sha256"
+  sha256sum "$file" >"$file.sha256"
+  muster operation retry "$operation"
+  check_fails "it keeps the checksum of its plan" muster operation wait "$operation" --timeout 5m
+  check_output "kubeadm has the SHA-256 [0-9a-f]+, not $planned"
+  check "the API server was not touched" "$(api_server)" "$before"
+  check_succeeds "it can be cancelled" cancel_operation upgrade
+}
+
 test_upgrade() {
   begin
   check_succeeds "repeating the command succeeds during the upgrade" upgrade --yes
@@ -192,6 +212,11 @@ GATE='{ name: feature-gates, value: "PodDisruptionConditions=true" }'
 if is_selected feature-gate; then EDIT="/^spec:/a\\  kubeadm: { cluster: { apiServer: { extraArgs: [$GATE] } } }"; fi
 ETCD=newer default_cluster 1 1
 files
+if is_selected changed-file; then
+  serve_binaries "$TO" "$WORK/site"
+  mkdir "$WORK/site"
+  cp -rs "$NEXT/mirror/release" "$WORK/site/"
+fi
 wait_until_ready
 run_sections
 if is_selected upgrade; then verify_upgraded ''; else verify_cluster 1 1; fi

@@ -1,19 +1,19 @@
-//! The download cache, and the running of curl and skopeo. Entries are named by their SHA-256 and
-//! verified at each use.
+//! The download cache. Entries are named by their SHA-256 and verified at each use.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use indicatif::HumanBytes;
 
 use super::releases::Release;
-use super::{CHECKSUMS_BYTES_MAX, failed, has_digest};
-use crate::console::{Console, plain};
+use super::{failed, has_digest};
+use crate::console::Console;
+use crate::download::{curl, output, published_checksum, unavailable};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
@@ -63,16 +63,7 @@ impl Cache {
     /// Resumes an interrupted download.
     pub(super) fn download(&self, release: &Release, console: &mut Console) -> Result<PathBuf, Failure> {
         let Release { name, version, url, checksum_url, pinned } = release;
-        let unavailable = |url: &str, why: String| {
-            failed(format!("cannot download {url}: {why}")).with_next("check the version, the mirror and the network")
-        };
-        let published = || {
-            let checksums = output(curl(checksum_url).args(["--max-filesize", &CHECKSUMS_BYTES_MAX.to_string()]));
-            let checksums = checksums.map_err(|why| unavailable(checksum_url, why))?;
-            let sha256 = release.checksum_in(&String::from_utf8_lossy(&checksums));
-            sha256.ok_or_else(|| failed(format!("{checksum_url} has no SHA-256 for {url}")))
-        };
-        let sha256 = pinned.clone().map_or_else(published, Ok)?;
+        let sha256 = pinned.clone().map_or_else(|| published_checksum(checksum_url, url), Ok)?;
         let path = self.directory.join(&sha256);
         if has_digest(&path, &sha256) {
             return Ok(path);
@@ -86,12 +77,12 @@ impl Cache {
             let before = size(&path);
             match fetch() {
                 Ok(()) if has_digest(&path, &sha256) => return Ok(path),
-                Err(why) if size(&path) > before => return Err(unavailable(url, why)),
+                Err(why) if size(&path) > before => return Err(unavailable(url, &why)),
                 // The server cannot resume, or the first part is damaged.
                 _ => fs::remove_file(&path).map_err(|error| self.failure(&error))?,
             }
         }
-        fetch().map_err(|why| unavailable(url, why))?;
+        fetch().map_err(|why| unavailable(url, &why))?;
         if has_digest(&path, &sha256) {
             return Ok(path);
         }
@@ -105,37 +96,6 @@ impl Cache {
 fn unusable(directory: &Path, error: &io::Error) -> Failure {
     failed(format!("cannot use the cache in {}: {error}", directory.display()))
         .with_next("choose another directory with --cache-dir")
-}
-
-fn curl(url: &str) -> Command {
-    let mut command = Command::new("curl");
-    command.args(["--silent", "--show-error", "--fail", "--location", "--globoff", "--netrc-optional", "--retry", "3"]);
-    // A stalled transfer counts as a timeout, which curl retries.
-    command.args(["--connect-timeout", "30", "--speed-limit", "1", "--speed-time", "60"]);
-    if url.starts_with("https:") {
-        command.args(["--proto-redir", "=https"]);
-    }
-    command.args(["--url", url]);
-    command
-}
-
-/// Runs a command and returns its standard output. The error is the last line of its standard error.
-pub(super) fn output(command: &mut Command) -> Result<Vec<u8>, String> {
-    let program = command.get_program().display().to_string();
-    let output = command.stdin(Stdio::null()).output().map_err(|error| match error.kind() {
-        ErrorKind::NotFound => format!("{program} is not installed"),
-        _ => format!("cannot run {program}: {error}"),
-    })?;
-    if output.status.success() {
-        return Ok(output.stdout);
-    }
-    let errors = String::from_utf8_lossy(&output.stderr);
-    // kubeadm ends each error with advice on stack traces.
-    let last = errors.lines().rfind(|line| !line.trim().is_empty() && !line.starts_with("To see the stack trace"));
-    // skopeo logs `time="…" level=fatal msg="…"`.
-    let unquoted = |line: &str| Some(line.split_once(" msg=\"")?.1.strip_suffix('"')?.replace("\\\"", "\""));
-    let message = last.map(|line| plain(&unquoted(line).unwrap_or_else(|| line.to_owned())));
-    Err(message.unwrap_or_else(|| format!("{program} ended with {}", output.status)))
 }
 
 /// Runs a command like [`output`], and shows the size of `target`, which it writes.

@@ -12,7 +12,7 @@ use muster_model::{ClusterSpec, release::EtcdStep};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use super::{Args, cache, failed, releases};
+use super::{Args, failed, releases};
 use crate::cluster::addons::Addons;
 use crate::cluster::gitops::Input;
 use crate::console::{Console, plain, read_file};
@@ -130,8 +130,9 @@ pub(super) fn list(kubeadm: &Path, version: &KubernetesVersion, spec: &ClusterSp
         config.write_all(kubeadm_config(version, spec).to_string().as_bytes()).map(|()| config)
     };
     let listed = prepare().map_err(|error| error.to_string()).and_then(|config| {
-        let output =
-            cache::output(Command::new(kubeadm).args(["config", "images", "list", "--config"]).arg(config.path()))?;
+        let output = crate::download::output(
+            Command::new(kubeadm).args(["config", "images", "list", "--config"]).arg(config.path()),
+        )?;
         String::from_utf8_lossy(&output).lines().map(Reference::parse).collect()
     });
     listed.map_err(|why| failed(format!("kubeadm {version} cannot list its images: {why}")))

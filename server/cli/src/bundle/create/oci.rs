@@ -140,7 +140,7 @@ pub(super) fn pull(reference: &Reference, args: &Args, cache: &Cache, console: &
 fn inspect(source: &Source, image: &str) -> Result<Vec<u8>, String> {
     let mut command = Command::new("skopeo");
     command.args(["inspect", "--raw", "--retry-times=3"]).args(source.is_plain_http.then_some("--tls-verify=false"));
-    cache::output(command.arg(image))
+    crate::download::output(command.arg(image))
 }
 
 /// Appends an OCI image layout with `images`. A blob that several images share is stored once.

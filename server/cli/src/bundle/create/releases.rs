@@ -77,18 +77,6 @@ impl Release {
         self.pinned = Some(own.max_by_key(|(_, name)| name.len()).ok_or_else(missing)?.0);
         Ok(())
     }
-
-    /// Returns the release's SHA-256 from its checksum file, which holds either only a digest, or the
-    /// output of `sha256sum`, possibly within a PGP message.
-    pub(super) fn checksum_in(&self, text: &str) -> Option<String> {
-        let is_own = |name: &str| name.trim_start_matches('*').rsplit('/').next() == self.url.rsplit('/').next();
-        let mut digests = text.lines().filter_map(|line| {
-            let mut words = line.split_whitespace();
-            let digest = words.next()?.to_ascii_lowercase();
-            words.next().is_none_or(is_own).then_some(digest)
-        });
-        digests.find(|digest| artifact::is_sha256(digest))
-    }
 }
 
 /// Parses a version option, and removes its `v` prefix.

@@ -7,6 +7,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::oci::{Image, Manifest};
 use super::*;
+use crate::download::checksum_in;
 
 #[derive(Parser)]
 struct Line {
@@ -63,10 +64,10 @@ fn checksum_is_read_from_each_published_format() {
     let signed =
         format!("-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n{other}  runc.arm64\n{own}  runc.amd64\n");
     for text in [own.clone(), format!("{own} *out/runc.amd64\r\n"), signed] {
-        assert_eq!(runc.checksum_in(&text), Some(own.clone()), "{text}");
+        assert_eq!(checksum_in(&text, &runc.url), Some(own.clone()), "{text}");
     }
     for text in ["", "<html>", &format!("{other}  runc.arm64"), &own[1..]] {
-        assert_eq!(runc.checksum_in(text), None, "{text}");
+        assert_eq!(checksum_in(text, &runc.url), None, "{text}");
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) async fn run(
         return Err(Failure::new(Exit::Usage, "--resource-version needs a single file with a single cluster"));
     }
     check_order(&inputs, session).await?;
-    let apply = Apply { args, release_files: rollout::read_files_option(&args.rollout, console)? };
+    let apply = Apply { args, sources: rollout::Sources::read(&args.rollout, console)? };
     let until = match (args.dry_run, args.wait) {
         (true, _) => Until::Planned,
         (false, true) => Until::Ended,
@@ -54,8 +54,7 @@ async fn check_order(inputs: &[Input], session: &Session) -> Result<(), Failure>
 
 struct Apply<'a> {
     args: &'a ApplyArgs,
-    /// The content of `--files`.
-    release_files: Option<rollout::Files>,
+    sources: rollout::Sources,
 }
 
 /// The request for one cluster, and what its output needs.
@@ -77,7 +76,7 @@ impl Change for Apply<'_> {
 
     async fn plan(&self, input: Input, session: &Session, console: &mut Console) -> Result<Plan<Submission>, Failure> {
         let Prepared { spec, addons, mut request, .. } =
-            Box::pin(prepare(input, self.args, self.release_files.as_ref(), session)).await?;
+            Box::pin(prepare(input, self.args, &self.sources, session)).await?;
         let dry_run = ApplyClusterRequest { request_id: request_id(), dry_run: true, ..request.clone() };
         let response = Box::pin(send_or_fail(&dry_run, session, console)).await?;
         if let Some((cluster, addons)) =
