@@ -18,7 +18,7 @@ use muster_model::etcd::EtcdReport;
 use crate::host::Host;
 use crate::report::{EtcdMembers, Failure};
 use api::{KubeletListener, Request, Response};
-use etcd::EtcdError;
+use etcd::{Compaction, EtcdError};
 
 /// A [`Host`] that also reaches its cluster's API server and etcd, with the credentials on its disk.
 ///
@@ -41,9 +41,26 @@ pub trait ClusterHost: Host {
         Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
     }
 
-    /// Compacts and defragments the local etcd member, and disarms the cluster's `NOSPACE` alarms.
-    async fn clear_etcd_no_space(&self) -> Result<(), EtcdError> {
+    /// Compacts etcd, and waits until the local member has freed the space.
+    async fn compact_etcd(&self, _compaction: Compaction) -> Result<(), EtcdError> {
         Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
+    }
+
+    /// Defragments the local etcd member, which serves no request meanwhile.
+    async fn defragment_etcd(&self) -> Result<(), EtcdError> {
+        Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
+    }
+
+    /// Disarms the cluster's `NOSPACE` alarms.
+    async fn disarm_etcd_no_space(&self) -> Result<(), EtcdError> {
+        Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
+    }
+
+    /// Compacts and defragments an etcd whose only member is local, and disarms its `NOSPACE` alarms.
+    async fn clear_etcd_no_space(&self) -> Result<(), EtcdError> {
+        self.compact_etcd(Compaction::AllHistory).await?;
+        self.defragment_etcd().await?;
+        self.disarm_etcd_no_space().await
     }
 
     /// Returns the names of the other voting etcd members that cannot serve a linearizable read.

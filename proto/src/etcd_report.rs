@@ -21,9 +21,11 @@ impl Member {
         let status = status.filter(|status| status.member_id() == Some(self.id)).map(|status| MemberStatus {
             version: word(&status.version),
             has_leader: status.leader != 0,
+            is_leader: status.leader == self.id,
             // Alarms have the form `memberID:1 alarm:NOSPACE `.
             alarms: status.errors.iter().filter_map(|it| Some(word(it.split_once("alarm:")?.1.trim()))).collect(),
             db_bytes: status.db_size.try_into().unwrap_or_default(),
+            used_bytes: status.db_size_in_use.try_into().unwrap_or_default(),
             quota_bytes: status.db_size_quota.try_into().unwrap_or_default(),
             cluster_id: status.header.map(|header| format!("{:x}", header.cluster_id)).unwrap_or_default(),
         });

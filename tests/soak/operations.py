@@ -95,6 +95,17 @@ def restart_kubelet(world, step):
         verify_real(world, step, "its kubelet has restarted", has_changed(world, KUBELET_START, before))
 
 
+@action(weight=0.7, kinds=["defragmentation"])
+def defragment(world, step):
+    # etcd replaces its database with a new file.
+    script = "stat --format '%i %w' /var/lib/etcd/member/snap/db"
+    before = outputs(world, CONTROL_PLANES, script)
+    if succeeds(world, step, "etcd", "defragment", CLUSTER, "--yes"):
+        after = outputs(world, CONTROL_PLANES, script)
+        if all(after.values()):
+            verify_real(world, step, "an etcd database is a new file", lambda _: after != before, [CLUSTER])
+
+
 @action(targets=some_nodes, weight=3, kinds=["patch"])
 def patch(world, step):
     with world.files:

@@ -11,7 +11,7 @@ use muster_proto::etcd::kv_client::KvClient;
 use muster_proto::etcd::maintenance_client::MaintenanceClient;
 use muster_proto::etcd::{
     AlarmRequest, CompactionRequest, DefragmentRequest, Member, MemberListRequest, MemberListResponse,
-    MemberRemoveRequest, MoveLeaderRequest, SnapshotRequest, StatusRequest,
+    MemberRemoveRequest, MoveLeaderRequest, RangeRequest, SnapshotRequest, StatusRequest,
 };
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -34,8 +34,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// [`Host::etcd_report`] to finish within 8 seconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
 
-/// The timeout for compacting and defragmenting a database of several GB.
+/// The timeout for compacting or defragmenting a database of several GB.
 const DEFRAGMENT_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+/// The key in which the API servers publish the revision of their last compaction
+/// (k8s.io/apiserver, pkg/storage/etcd3/compact.go).
+const COMPACTOR_KEY: &str = "compact_rev_key";
 /// The values of etcd's enums `AlarmAction` and `AlarmType` (api/etcdserverpb/rpc.proto).
 const ALARM_GET: i32 = 0;
 const ALARM_DEACTIVATE: i32 = 2;
@@ -214,31 +217,70 @@ pub(crate) async fn revision(host: &dyn Host) -> Result<u64, EtcdError> {
     answer.unwrap_or_else(|_| Err("the status request timed out".to_owned())).map_err(EtcdError::Unreachable)
 }
 
-/// Compacts and defragments the local member, and disarms all `NOSPACE` alarms. Implements
-/// [`Host::clear_etcd_no_space`].
-pub(crate) async fn clear_no_space(host: &dyn Host) -> Result<(), EtcdError> {
-    let (config, revision) = (Arc::new(tls(host)?), revision(host).await?.try_into().unwrap_or(i64::MAX));
-    let refused = |status: tonic::Status| status.message().to_owned();
-    let work = async {
+/// The history that a compaction discards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Compaction {
+    /// What the API servers' compactor has discarded, which leaves them the last 5 minutes. If it has not run yet,
+    /// all history.
+    AsApiServers,
+    /// Everything but the current revision. Clients whose watches are behind then list again.
+    AllHistory,
+}
+
+/// Runs `work` on a connection to the local member, within [`DEFRAGMENT_TIMEOUT`].
+async fn maintain<F>(host: &dyn Host, work: impl FnOnce(Channel) -> F) -> Result<(), EtcdError>
+where
+    F: Future<Output = Result<(), tonic::Status>>,
+{
+    let config = Arc::new(tls(host)?);
+    let exchange = async {
         let channel = connect(&etcd_address(host), config).await?;
-        // After a restore, etcd compacts in the background. It rejects a compaction at the same
-        // revision, but only once that one has finished.
-        match KvClient::new(channel.clone()).compact(CompactionRequest { revision, physical: true }).await {
-            Err(status) if status.code() != tonic::Code::OutOfRange => return Err(refused(status)),
-            _ => {}
+        work(channel).await.map_err(|status| status.message().to_owned())
+    };
+    let outcome = timeout(DEFRAGMENT_TIMEOUT, Box::pin(exchange)).await;
+    let timed_out = |_| Err(format!("no answer within {} s", DEFRAGMENT_TIMEOUT.as_secs()));
+    outcome.unwrap_or_else(timed_out).map_err(EtcdError::Request)
+}
+
+/// Compacts etcd, and waits until the local member has freed the space.
+pub(crate) async fn compact(host: &dyn Host, compaction: Compaction) -> Result<(), EtcdError> {
+    let work = |channel: Channel| async move {
+        let mut client = KvClient::new(channel);
+        // The key is never written: the API servers elect their compactor by its version.
+        let read = RangeRequest { key: COMPACTOR_KEY.as_bytes().to_vec(), ..RangeRequest::default() };
+        let answer = client.range(read).await?.into_inner();
+        let published = answer.kvs.first().and_then(|it| str::from_utf8(&it.value).ok()?.parse::<i64>().ok());
+        let published = published.filter(|revision| *revision > 0 && compaction == Compaction::AsApiServers);
+        let revision = published.unwrap_or(answer.header.unwrap_or_default().revision);
+        // etcd rejects a revision that is compacted already, but only once that compaction has finished.
+        match client.compact(CompactionRequest { revision, physical: true }).await {
+            Err(status) if status.code() != tonic::Code::OutOfRange => Err(status),
+            _ => Ok(()),
         }
+    };
+    maintain(host, work).await
+}
+
+/// Defragments the local member, which serves no request meanwhile.
+pub(crate) async fn defragment(host: &dyn Host) -> Result<(), EtcdError> {
+    let work = |channel: Channel| async move {
+        MaintenanceClient::new(channel).defragment(DefragmentRequest {}).await.map(drop)
+    };
+    maintain(host, work).await
+}
+
+/// Disarms the `NOSPACE` alarms of all members.
+pub(crate) async fn disarm_no_space(host: &dyn Host) -> Result<(), EtcdError> {
+    let work = |channel: Channel| async move {
         let mut client = MaintenanceClient::new(channel);
-        client.defragment(DefragmentRequest {}).await.map_err(refused)?;
         // An alarm from a snapshot names a member of the old cluster.
         let list = AlarmRequest { action: ALARM_GET, member_id: 0, alarm: ALARM_NO_SPACE };
-        for raised in client.alarm(list).await.map_err(refused)?.into_inner().alarms {
-            let disarm = AlarmRequest { action: ALARM_DEACTIVATE, member_id: raised.member_id, ..list };
-            client.alarm(disarm).await.map_err(refused)?;
+        for raised in client.alarm(list).await?.into_inner().alarms {
+            client.alarm(AlarmRequest { action: ALARM_DEACTIVATE, member_id: raised.member_id, ..list }).await?;
         }
-        Ok(())
+        Ok::<(), tonic::Status>(())
     };
-    let outcome = timeout(DEFRAGMENT_TIMEOUT, Box::pin(work)).await;
-    outcome.unwrap_or_else(|_| Err("the defragmentation timed out".to_owned())).map_err(EtcdError::Request)
+    maintain(host, work).await
 }
 
 /// Returns an active alarm that any member reports, such as `NOSPACE`.

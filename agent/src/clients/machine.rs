@@ -5,7 +5,7 @@ use muster_model::etcd::EtcdReport;
 
 use super::ClusterHost;
 use super::api::{self, KubeletListener, Request, Response};
-use super::etcd::{self, EtcdError};
+use super::etcd::{self, Compaction, EtcdError};
 use crate::host::RealHost;
 use crate::report::{EtcdMembers, Failure};
 
@@ -23,8 +23,16 @@ impl ClusterHost for RealHost {
         etcd::revision(self).await
     }
 
-    async fn clear_etcd_no_space(&self) -> Result<(), EtcdError> {
-        etcd::clear_no_space(self).await
+    async fn compact_etcd(&self, compaction: Compaction) -> Result<(), EtcdError> {
+        etcd::compact(self, compaction).await
+    }
+
+    async fn defragment_etcd(&self) -> Result<(), EtcdError> {
+        etcd::defragment(self).await
+    }
+
+    async fn disarm_etcd_no_space(&self) -> Result<(), EtcdError> {
+        etcd::disarm_no_space(self).await
     }
 
     async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {

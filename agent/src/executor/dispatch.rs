@@ -85,6 +85,7 @@ impl Kubeadm {
                 Box::pin(self.update_pki(&job, reporter)).await
             }
             JobKind::UpgradeAgent => failed(Cause::Interrupted, "only a session can upgrade its agent"),
+            JobKind::DefragmentEtcd => Box::pin(self.defragment_etcd(&job, reporter)).await,
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => Box::pin(self.renew_certificates(&job, reporter)).await,
             JobKind::ReissueKubeletCertificate => Box::pin(self.reissue_kubelet_certificate(&job, reporter)).await,

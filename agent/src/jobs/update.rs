@@ -17,6 +17,7 @@ mod check;
 pub(crate) mod checkpoint;
 mod control_plane;
 pub(super) mod credentials;
+mod defragment;
 pub(in crate::jobs) mod effects;
 pub(crate) mod encryption;
 mod etcd;

@@ -3,6 +3,15 @@
 
 use serde::{Deserialize, Serialize};
 
+/// etcd's default quota, used when `--quota-backend-bytes` is not set.
+pub const DEFAULT_QUOTA_BYTES: u64 = 2 * 1024 * 1024 * 1024;
+/// The size from which Muster defragments a database by itself.
+const LARGE_BYTES: u64 = 100 << 20;
+/// The distance from its quota at which a member accepts etcd's largest request, of 1.5 MiB.
+const ROOM_BYTES: u64 = 2 << 20;
+/// The free space that ordinary writes may leave in a small database soon after its defragmentation.
+const CHURN_BYTES: u64 = 4 << 20;
+
 /// The members of etcd and their status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -42,14 +51,56 @@ pub struct MemberStatus {
     pub version: String,
     /// Whether the member has a leader.
     pub has_leader: bool,
+    /// Whether the member is the leader.
+    pub is_leader: bool,
     /// The active alarms of the whole cluster, such as `NOSPACE`.
     pub alarms: Vec<String>,
     /// The size of the database file, in bytes.
     pub db_bytes: u64,
+    /// The part of `db_bytes` that holds data, or 0 if it is not reported.
+    pub used_bytes: u64,
     /// The database quota in bytes, or 0 if it is not reported (before etcd 3.6).
     pub quota_bytes: u64,
     /// The ID of the member's etcd cluster, in hexadecimal.
     pub cluster_id: String,
+}
+
+impl MemberStatus {
+    /// Returns the number of bytes by which a defragmentation would shrink the database.
+    #[must_use]
+    pub fn free_bytes(&self) -> u64 {
+        if self.used_bytes == 0 { 0 } else { self.db_bytes.saturating_sub(self.used_bytes) }
+    }
+
+    /// Checks whether more than half of the database is free.
+    #[must_use]
+    pub fn is_mostly_free(&self) -> bool {
+        self.free_bytes() > self.db_bytes / 2
+    }
+
+    /// Checks whether the database is large and mostly free.
+    #[must_use]
+    pub fn needs_defragmentation(&self) -> bool {
+        self.db_bytes >= LARGE_BYTES && self.is_mostly_free()
+    }
+
+    /// Checks whether the database has as little free space as a busy member has after its defragmentation.
+    #[must_use]
+    pub fn is_defragmented(&self) -> bool {
+        self.free_bytes() <= CHURN_BYTES.max(self.db_bytes / 4)
+    }
+
+    /// Checks whether the member accepts any write with this quota.
+    #[must_use]
+    pub fn has_room(&self, quota_bytes: u64) -> bool {
+        self.db_bytes.saturating_add(ROOM_BYTES) <= quota_bytes
+    }
+
+    /// Checks whether etcd refuses writes because a member has reached its quota.
+    #[must_use]
+    pub fn has_no_space_alarm(&self) -> bool {
+        self.alarms.iter().any(|alarm| alarm == "NOSPACE")
+    }
 }
 
 impl EtcdReport {

@@ -124,6 +124,8 @@ pub enum JobKind {
     UpdateKubeletPki,
     /// Replaces the agent with a signed, newer release that has shown that it can connect.
     UpgradeAgent,
+    /// Compacts etcd, defragments the local member, and clears the `NOSPACE` alarm once all members have room.
+    DefragmentEtcd,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -228,6 +230,9 @@ pub enum Effect {
     /// The agent was replaced. Only the new agent can end the job, after its trial.
     #[strum(serialize = "an agent with the new version has connected")]
     AgentVersion,
+    /// The local etcd member was defragmented.
+    #[strum(serialize = "the etcd member serves reads, and reports little free space in its database")]
+    EtcdDatabase,
 }
 
 /// The category of a job: a join step, cluster-wide work, or work that a user requests on one node.
@@ -282,6 +287,7 @@ impl JobKind {
             Self::PrepareHost | Self::UpdateHost => Effect::HostSettings,
             Self::PreparePatch | Self::Patch => Effect::Packages,
             Self::UpgradeAgent => Effect::AgentVersion,
+            Self::DefragmentEtcd => Effect::EtcdDatabase,
             _ => return None,
         })
     }
@@ -298,6 +304,8 @@ impl JobKind {
             Self::ReissueKubeletCertificate => (JobScope::Cluster, 5),
             // Allows several GB over a slow link, and still ends before the next snapshot is due.
             Self::TakeSnapshot => (JobScope::Cluster, 50),
+            // The compaction and the defragmentation may take 10 minutes each.
+            Self::DefragmentEtcd => (JobScope::Cluster, 30),
             // The download does not resume, and a user can cancel the restore.
             Self::PrepareRestore => (JobScope::Cluster, 6 * 60),
             Self::StopControlPlane | Self::RestartKubelet | Self::DiscardRestore => (JobScope::Cluster, 10),
@@ -353,6 +361,7 @@ impl JobKind {
                 Some(LockKind::ControlPlane)
             }
             Self::LeaveControlPlane | Self::RepairControlPlane => Some(LockKind::ControlPlane),
+            Self::DefragmentEtcd => Some(LockKind::ControlPlane),
             // Only control planes need the lock.
             Self::UpgradeEtcd
             | Self::UpdateControlPlane

@@ -26,7 +26,7 @@ pub use crate::common_args::values::{Condition, LabelQuery, Since, Subject};
 pub use crate::common_args::{Format, GetArgs, Globals, Kind};
 pub use crate::context::args::ContextCommand;
 pub use crate::doctor::args::{DoctorArgs, SupportArgs};
-pub use crate::etcd::args::{EtcdArgs, EtcdCommand, RemoveEtcdMemberArgs};
+pub use crate::etcd::args::{DefragmentArgs, EtcdArgs, EtcdCommand, RemoveEtcdMemberArgs};
 pub use crate::etcd_backup::args::SnapshotCommand;
 pub use crate::job::args::{JobCommand, LockCommand, ReleaseLockArgs};
 pub use crate::kubeconfig::args::KubeconfigArgs;
@@ -92,7 +92,7 @@ pub enum Command {
     Cluster(ClusterCommand),
     /// Configure kubectl for a cluster, with automatically renewed certificates
     Kubeconfig(KubeconfigArgs),
-    /// List and remove members of a cluster's etcd
+    /// List, defragment and remove members of a cluster's etcd
     #[command(subcommand)]
     Etcd(EtcdCommand),
     /// Show or rotate the data keys that encrypt secrets

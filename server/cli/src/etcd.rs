@@ -1,6 +1,7 @@
-//! `muster etcd`: lists and removes members of a cluster's etcd.
+//! `muster etcd`: lists, defragments and removes members of a cluster's etcd.
 
 pub(crate) mod args;
+mod defragment;
 pub mod output;
 
 use muster_proto::admin::v1::{Cluster, Etcd, EtcdMember, RemoveEtcdMemberRequest};
@@ -24,6 +25,7 @@ pub(super) async fn run(
             let cluster = session.chosen_cluster(args.name.as_deref().or(chosen)).await?;
             list(&cluster, console)?;
         }
+        EtcdCommand::Defragment(args) => Box::pin(defragment::run(&args, chosen, session, console)).await?,
         EtcdCommand::Remove(args) => remove(&args, session, console).await?,
     }
     Ok(Exit::Done)

@@ -124,8 +124,8 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
         }
         (Type::EtcdDataIntact, _) => data_pause(cluster).map(|pause| pause.fix.clone()).unwrap_or_default(),
         (Type::EtcdQuorum | Type::EtcdMembersReady, _) => fix_members(known, cluster, kind, condition),
+        (Type::EtcdWritable, "NoSpace") | (Type::EtcdSpaceAvailable, _) => fix_space(cluster, &condition.reason),
         (Type::EtcdWritable, reason) => fix_alarm(reason),
-        (Type::EtcdSpaceAvailable, reason) => fix_space(reason),
         (Type::ApiAccess, "Forbidden") if cluster.credentials.is_none() => {
             fix![
                 "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, see why" => "muster events";
@@ -237,14 +237,19 @@ fn fix_pressure(reason: &str) -> Fix {
     [action, fix!["the kubelet reports the pressure for 5 more minutes"]].concat()
 }
 
-fn fix_space(reason: &str) -> Fix {
+fn fix_space(cluster: &Cluster, reason: &str) -> Fix {
+    let name = cluster_name(cluster);
     match reason {
         "JoinQuotaTooSmall" => {
             fix!["raise quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)"]
         }
+        _ if cluster.spec.as_ref().is_some_and(|spec| spec.read().has_external_etcd()) => {
+            fix!["for the external etcd" => "etcdctl compact REVISION", "etcdctl defrag --cluster", "etcdctl alarm disarm"]
+        }
+        "NoSpace" => fix!["to free space and clear the alarm" => "muster etcd defragment {name}"],
         _ => {
             fix![
-                "on a control plane" => "etcdctl defrag --cluster";
+                "to free space" => "muster etcd defragment {name}";
                 "if that frees too little, delete objects or raise quota-backend-bytes in the cluster file \
                      (docs/troubleshooting/etcd-space.md)";
             ]
@@ -254,9 +259,6 @@ fn fix_space(reason: &str) -> Fix {
 
 fn fix_alarm(reason: &str) -> Fix {
     match reason {
-        "NoSpace" => fix![
-            "on a control plane (docs/troubleshooting/etcd-space.md)" => "etcdctl compact REVISION", "etcdctl defrag --cluster", "etcdctl alarm disarm";
-        ],
         "Corrupt" => {
             fix![
                 "replace that member (docs/clusters/replace-control-plane.md), then on a control plane" => "etcdctl alarm disarm";

@@ -7,6 +7,7 @@
 //! Start with [`maintenance`], whose scheduler runs rollouts, operations with steps, and background tasks.
 
 pub mod backoff;
+mod defragmentation;
 pub mod estimate;
 pub mod install;
 pub mod maintenance;

@@ -12,10 +12,12 @@ pub(super) mod tests;
 
 use std::time::Duration;
 
-use muster_model::etcd::MemberReport;
+use muster_model::etcd::{EtcdReport, MemberReport, MemberStatus};
 use muster_state::{
     ClusterId, Phase, State,
     command::{EndEtcdRemoval, EtcdObserved, ObserveEtcd},
+    etcd::record::EtcdDatabases,
+    operation::Kind,
     record::{EtcdMember, EtcdRemoval, LockKind, Node, WatchedMember},
 };
 
@@ -24,7 +26,7 @@ pub(crate) use self::observer::{Observed, Observer, probe};
 use super::{etcd_data, health, task::Shared};
 use crate::{context::Server, store::ProposeError};
 
-/// The interval between etcd checks while a node is joining etcd or a member is being removed.
+/// The interval between etcd checks while a node is joining etcd, or a member is being removed or defragmented.
 const BUSY_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of consecutive failures after which etcd is recorded as unreachable. A single failure
 /// may be just a leader election.
@@ -84,6 +86,16 @@ fn watched(MemberReport { id, name, peer_urls, learner, status, .. }: MemberRepo
     WatchedMember { member: EtcdMember { id, name, peer_urls, learner }, healthy, version }
 }
 
+fn databases(report: &EtcdReport) -> EtcdDatabases {
+    let ids = |holds: fn(&MemberStatus) -> bool| {
+        report.members.iter().filter(move |it| it.status.as_ref().is_some_and(holds)).map(|it| it.id.clone())
+    };
+    EtcdDatabases {
+        leader: ids(|it: &MemberStatus| it.is_leader).next(),
+        fragmented: ids(MemberStatus::needs_defragmentation).collect(),
+    }
+}
+
 impl Watcher<'_> {
     /// Records the result of an etcd check and, if etcd has a quorum, executes the pending member
     /// removals. `after` is the sequence number of Muster's last event before the check began.
@@ -92,7 +104,9 @@ impl Watcher<'_> {
             Observed::NoAccess => Ok(()),
             Observed::Report(ref report) if report.has_quorum => {
                 self.failures = 0;
+                let databases = EtcdObserved::Databases(databases(report));
                 self.record_observation(after, observed).await?;
+                self.record(after, databases).await?;
                 self.execute_removals().await
             }
             failed @ (Observed::Report(_) | Observed::Failed(_)) => {
@@ -113,6 +127,10 @@ impl Watcher<'_> {
             }
             failed => EtcdObserved::Nothing(failed.problem()),
         };
+        self.record(after, seen).await
+    }
+
+    async fn record(&self, after: u64, seen: EtcdObserved) -> Result<(), ProposeError> {
         let command = ObserveEtcd { cluster: self.id.clone(), after, seen };
         if self.server.store.read(|state| command.changes_state(state)) {
             self.server.store.propose(command).await?;
@@ -168,5 +186,7 @@ fn is_busy(state: &State, id: &ClusterId) -> bool {
     let decided = cluster.etcd.as_ref().is_some_and(|view| !view.removals.is_empty());
     let held = cluster.lock(LockKind::EtcdJoin).holder.is_some();
     let waits = |node: &Node| node.phase == Phase::WaitingForEtcdLock || node.has_left();
-    decided || held || state.control_planes(id).any(waits)
+    // A defragmentation must know the current leader.
+    let defragments = state.open_operations(id).any(|operation| operation.kind == Kind::Defragmentation);
+    decided || held || defragments || state.control_planes(id).any(waits)
 }

@@ -125,6 +125,8 @@ impl Disruption {
             K::UpgradeEtcd | K::UpdateControlPlane => Some(Self::RestartControlPlane),
             K::LeaveControlPlane | K::StopControlPlane => Some(Self::RestartControlPlane),
             K::UpdateControlPlanePki => Some(Self::RestartControlPlane),
+            // The member serves no request meanwhile.
+            K::DefragmentEtcd => Some(Self::RestartControlPlane),
             K::UpdateKubeletPki => Some(Self::RestartKubelet),
             K::UpdateHost | K::UpgradeAgent => Some(Self::ConfigureHost),
             K::Reboot => Some(Self::PowerOff),

@@ -22,6 +22,8 @@ use crate::{
 
 /// The etcd peer port that kubeadm configures.
 const PEER_PORT: u16 = 2380;
+/// The reason of the `EtcdWritable` condition while etcd has the `NOSPACE` alarm.
+pub const NO_SPACE: &str = "NoSpace";
 /// The reason of the `EtcdSpaceAvailable` condition if a new member's quota would be too small for
 /// the database.
 pub const JOIN_QUOTA_TOO_SMALL: &str = "JoinQuotaTooSmall";

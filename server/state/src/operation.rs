@@ -61,6 +61,8 @@ pub enum Kind {
     CaRotation,
     /// The replacement of agents with a signed release.
     AgentUpgrade,
+    /// The compaction of etcd, and the defragmentation of its members.
+    Defragmentation,
 }
 
 impl Kind {
@@ -75,6 +77,7 @@ impl Kind {
         match self {
             Self::KubeletRestart => const { &[observed(Job(JobKind::RestartKubelet))] },
             Self::AgentUpgrade => const { &[observed(Job(JobKind::UpgradeAgent))] },
+            Self::Defragmentation => const { &[observed(Job(JobKind::DefragmentEtcd))] },
             Self::Patch => const { &[observed(Job(JobKind::PreparePatch)), observed(Cycle(JobKind::Patch))] },
             Self::Upgrade | Self::ConfigurationChange | Self::CaRotation => &[],
             Self::Drain | Self::Reboot | Self::Uncordon | Self::Removal | Self::Replacement => &[],

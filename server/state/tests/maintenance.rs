@@ -3,6 +3,7 @@
 
 mod agent_upgrades;
 mod configuration;
+mod defragmentation;
 mod endpoint;
 mod estimates;
 mod gates;

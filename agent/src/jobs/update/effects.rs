@@ -47,6 +47,8 @@ pub(in crate::jobs) enum Goal<'a> {
     StaticPods,
     /// The local etcd member runs at least this version.
     EtcdVersion(Option<VersionNumbers>),
+    /// The local etcd member's database has little free space, and `NOSPACE` is gone if all members have room.
+    EtcdDatabase,
     /// These processes, which have the old keys, have ended.
     ControlPlaneKeys(&'a [PodProcess]),
     /// The Node reports the job's version.
@@ -83,6 +85,7 @@ impl Goal<'_> {
             Self::Images(_) => (Effect::Images, Cause::ImagePull),
             Self::StaticPods => (Effect::StaticPods, Cause::ControlPlaneUnhealthy),
             Self::EtcdVersion(_) => (Effect::EtcdVersion, Cause::EtcdUnhealthy),
+            Self::EtcdDatabase => (Effect::EtcdDatabase, Cause::EtcdUnhealthy),
             Self::ControlPlaneKeys(_) => (Effect::ControlPlaneKeys, Cause::ControlPlaneUnhealthy),
             Self::KubeletVersion => (Effect::Kubelet, Cause::NotReady),
             Self::KubeletSettings(_) => (Effect::Kubelet, Cause::LocalChanges),
@@ -128,6 +131,7 @@ impl Upgrade<'_> {
             Goal::Images(images) => self.absent_image(images).await?.map(Permanent),
             Goal::StaticPods => self.outdated_static_pod().map(Transient),
             Goal::EtcdVersion(version) => self.outdated_etcd(version).await.map(Transient),
+            Goal::EtcdDatabase => Box::pin(self.fragmented_etcd()).await.map(Transient),
             Goal::ControlPlaneKeys(old) => {
                 let left = host.pod_processes(&PODS.map(|pod| pod.name)).into_iter().find(|it| old.contains(it));
                 left.map(|process| Permanent(format!("{} did not restart: reboot the node", process.program)))

@@ -3,6 +3,7 @@
 
 mod configuration_changes;
 mod credentials;
+mod defragment;
 mod downloads;
 mod effects;
 mod host_settings;

@@ -154,12 +154,7 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
             };
             client(formats).cluster(cluster_option_agrees(args.name.as_deref(), chosen))
         }
-        Command::Etcd(EtcdCommand::List(args)) => {
-            client(NAMED).cluster(cluster_option_agrees(args.name.as_deref(), chosen))
-        }
-        Command::Etcd(EtcdCommand::Remove(args)) => {
-            client(NAMED).cluster(cluster_option_agrees(Some(&args.name), chosen))
-        }
+        Command::Etcd(command) => for_etcd(command, chosen),
         Command::User(UserCommand::List) | Command::Issuer(_) => client(DOCUMENT),
         Command::User(UserCommand::Add(_) | UserCommand::Revoke(_)) => client(NAMED),
         Command::User(UserCommand::Renew) => client(DOCUMENT),
@@ -191,6 +186,17 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Version(args) if args.client => accepts(LOCAL, DOCUMENT),
         Command::Version(_) => client(DOCUMENT),
     }
+}
+
+fn for_etcd(command: &EtcdCommand, chosen: Option<&str>) -> AcceptedOptions {
+    accepts(CLIENT, NAMED).cluster(match command {
+        EtcdCommand::List(args) => cluster_option_agrees(args.name.as_deref(), chosen),
+        EtcdCommand::Defragment(args) => {
+            let Selection { name, selector } = &args.change.clusters;
+            selector.is_none() && cluster_option_agrees(name.as_deref(), chosen)
+        }
+        EtcdCommand::Remove(args) => cluster_option_agrees(Some(&args.name), chosen),
+    })
 }
 
 fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOptions {

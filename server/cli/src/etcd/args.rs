@@ -2,11 +2,17 @@
 
 use clap::{Args, Subcommand};
 
+use crate::selection::ChangeArgs;
+
 /// Subcommands of `muster etcd`.
-#[derive(Debug, Clone, Subcommand)]
+#[derive(Debug, Subcommand)]
 pub enum EtcdCommand {
     /// List etcd members with their role and health, as last observed by Muster
     List(EtcdArgs),
+    /// Compact etcd and defragment its members one at a time, the leader last
+    ///
+    /// This also works while etcd is full, and clears its NOSPACE alarm once there is room.
+    Defragment(DefragmentArgs),
     /// Remove an etcd voter or learner, unless etcd would lose quorum
     Remove(RemoveEtcdMemberArgs),
 }
@@ -17,6 +23,20 @@ pub struct EtcdArgs {
     /// Cluster name [default: the value of --cluster, or the only cluster]
     #[arg(value_name = "CLUSTER")]
     pub name: Option<String>,
+}
+
+/// Arguments of `muster etcd defragment`.
+#[derive(Debug, Args)]
+pub struct DefragmentArgs {
+    /// The clusters.
+    #[command(flatten)]
+    pub change: ChangeArgs,
+    /// Return immediately; the operation continues on the servers
+    #[arg(long)]
+    pub no_wait: bool,
+    /// Start even if the cluster is paused
+    #[arg(long)]
+    pub now: bool,
 }
 
 /// Arguments of `muster etcd remove`.

@@ -41,6 +41,7 @@ pub fn commands(
         return inherited;
     }
     let mut all = Vec::from_iter(state.is_soak_outdated(cluster, now_ms).then_some(MaintenanceMove::ObserveSoak));
+    all.extend(crate::defragmentation::is_due(state, cluster, now_ms).then_some(MaintenanceMove::StartDefragmentation));
     let unpatched = due_patches(state, cluster, now_ms);
     if !unpatched.is_empty() {
         all.push(MaintenanceMove::StartPatch(unpatched));

@@ -302,7 +302,7 @@ impl Model {
     /// Checks that machine `at` has no job of an operation that a restore has ended.
     fn check_ended_operations(&mut self, at: usize) {
         let is_left = self.instructions(at).any(|job| {
-            matches!(job.kind, JobKind::RestartKubelet | JobKind::UpgradeAgent)
+            matches!(job.kind, JobKind::RestartKubelet | JobKind::UpgradeAgent | JobKind::DefragmentEtcd)
                 && !matches!(job.argument(), JobArgument::Restore(_))
         });
         let holds = !(is_left && self.cluster().is_restoring());
@@ -413,7 +413,7 @@ impl Model {
                 let request = memory.request(Purpose::Reboot);
                 request.map(|_| [waived_by(request), &[DataChanged, Drains]].concat()).unwrap_or_default()
             }
-            JobKind::UpgradeAgent => vec![Window],
+            JobKind::UpgradeAgent | JobKind::DefragmentEtcd => vec![Window],
             _ if kind.updates_pki() && self.memory.rotation.is_compromised => {
                 [waived_by(Some(Urgency::Now)), &[Quorum, Drains]].concat()
             }

@@ -78,6 +78,8 @@ pub(super) enum Op {
     Drain(usize, Urgency),
     Reboot(usize, Urgency),
     RestartKubelet(usize, Urgency),
+    /// Defragments the etcd members of all joined control planes, of which the first leads etcd.
+    Defragment,
     /// Upgrades the agents of a machine and of the next one.
     UpgradeAgents(usize),
     /// Patches a machine and the next one, which waits for the canary if it is of the same pool.
@@ -196,6 +198,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::NetworkBoot(control_plane), Op::Wipe(control_plane)],
         vec![Op::NetworkBoot(control_plane), Op::RemoveMember(control_plane), Op::Tick(1), Op::Wipe(control_plane)],
         vec![Op::EnableOsUpdates],
+        vec![Op::Defragment],
         vec![Op::Renew(Normal)],
         vec![Op::Renew(Now)],
         vec![Op::Age(None, Certificates::Due)],
@@ -290,6 +293,7 @@ impl Model {
             Op::Drain(at, urgency) => self.maintain_node(at, NodeAction::Drain, urgency),
             Op::Reboot(at, urgency) => self.maintain_node(at, NodeAction::Reboot, urgency),
             Op::RestartKubelet(at, urgency) => self.maintain_node(at, NodeAction::RestartKubelet, urgency),
+            Op::Defragment => self.defragment(),
             Op::Patch(at, urgency) => self.patch([at, (at + 1) % MACHINES], urgency),
             Op::UpgradeAgents(at) => self.upgrade_agents([at, (at + 1) % MACHINES]),
             Op::EnableOsUpdates => self.memory.os_updates = OsUpdates::All,
@@ -504,6 +508,20 @@ impl Model {
                 }
             },
         );
+    }
+
+    fn defragment(&mut self) {
+        use muster_state::{
+            command::{EtcdObserved, ObserveEtcd},
+            etcd::record::EtcdDatabases,
+        };
+        let cluster = self.world.cluster.clone();
+        let joined = self.world.state.control_planes(&cluster).filter(|node| node.has_joined());
+        let nodes: BTreeSet<NodeId> = joined.map(|node| node.id.clone()).collect();
+        let databases = EtcdDatabases { leader: self.machines[0].disk.member.clone(), ..EtcdDatabases::default() };
+        self.propose(ObserveEtcd { cluster, after: 0, seen: EtcdObserved::Databases(databases) });
+        let (action, drain) = (NodeAction::Defragment, DrainOptions::default());
+        self.request(MaintainNodes { nodes, action, drain, now: false, allows_quorum_loss: false }, |_| ());
     }
 
     fn patch(&mut self, machines: [usize; 2], urgency: Urgency) {

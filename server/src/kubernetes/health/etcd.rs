@@ -10,11 +10,11 @@ use muster_model::{
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
     configuration::config_map::flags,
-    etcd::{EtcdReport, MemberReport},
+    etcd::{DEFAULT_QUOTA_BYTES, EtcdReport, MemberReport},
 };
 use muster_state::{
     State,
-    etcd::{JOIN_QUOTA_TOO_SMALL, quorum},
+    etcd::{JOIN_QUOTA_TOO_SMALL, NO_SPACE, quorum},
     limits,
     record::{Cluster, Condition},
 };
@@ -22,8 +22,6 @@ use muster_state::{
 use super::{Conditions, caused_by};
 use crate::kubernetes::{etcd::Observed, nodes::Nodes, route::Evidence};
 
-/// etcd's default quota, used when `--quota-backend-bytes` is not set.
-const DEFAULT_QUOTA_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 /// The percentage of the quota at which a database is reported as nearly full.
 const NEAR_QUOTA_PERCENT: u64 = 80;
 /// The flag that sets etcd's quota.
@@ -152,7 +150,7 @@ fn alarms_condition(report: &EtcdReport) -> Condition {
     match alarms.first() {
         _ if alarms.contains("CORRUPT") => Condition::new(False, "Corrupt", "etcd has raised the CORRUPT alarm"),
         _ if alarms.contains("NOSPACE") => {
-            Condition::new(False, "NoSpace", "etcd has raised the NOSPACE alarm, and rejects all writes")
+            Condition::new(False, NO_SPACE, "etcd has raised the NOSPACE alarm, and rejects all writes")
         }
         Some(alarm) => Condition::new(False, "Alarm", format!("etcd has raised the {alarm} alarm")),
         None if report.has_quorum && statuses().next().is_some() => {

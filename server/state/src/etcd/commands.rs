@@ -1,5 +1,6 @@
 //! State machine commands for etcd membership.
 
+mod defragmentation;
 pub(crate) mod observe_etcd;
 
 use serde::{Deserialize, Serialize};

@@ -3,6 +3,10 @@
 use crate::message::messages;
 
 messages! {
+    automatic_defragmentation(count) = "defragmenting the etcd members whose databases are mostly free: {count}";
+    etcd_leader_goes_last() = "it leads etcd, so it goes last";
+    external_etcd_not_defragmented() = "its cluster's etcd is external: run `etcdctl defrag` for each member";
+    worker_has_no_etcd() = "a worker has no etcd member";
     join_withdrawn_for_space() = "the join stopped before etcd added the member, and starts again when the quota is raised";
     etcd_join_lacks_space(why) =
         "{why}: raise quota-backend-bytes under kubeadm.cluster.etcd.local.extraArgs in the cluster file, or free space";

@@ -1,4 +1,6 @@
-//! Decides when a control plane may join etcd.
+//! Decides when a control plane may join etcd, and when its member is defragmented.
+
+mod defragmentation;
 
 use crate::{
     ClusterId, State,

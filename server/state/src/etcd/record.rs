@@ -1,10 +1,12 @@
 //! The members of a cluster's etcd as observed by the leader, and their scheduled removals.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::record::EtcdMember;
 use crate::{
-    limits,
+    is_default, limits,
     message::{Message, msg},
 };
 
@@ -82,6 +84,26 @@ pub struct EtcdRemoval {
     pub since_ms: u64,
 }
 
+/// What decides whether, and in which order, etcd's members are defragmented.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct EtcdDatabases {
+    /// The ID of the leader, if it is known.
+    pub leader: Option<String>,
+    /// The IDs of the members whose databases are large and mostly free.
+    pub fragmented: BTreeSet<String>,
+}
+
+impl EtcdDatabases {
+    /// Drops the IDs that none of `members` has, which also bounds the record's size.
+    pub(crate) fn among(mut self, members: &[WatchedMember]) -> Self {
+        let is_member = |id: &String| members.iter().any(|watched| watched.member.id == *id);
+        self.leader = self.leader.filter(is_member);
+        self.fragmented.retain(is_member);
+        self
+    }
+}
+
 /// The last known state of a cluster's etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -94,6 +116,9 @@ pub struct EtcdView {
     pub problem: Option<EtcdProblem>,
     /// The scheduled member removals.
     pub removals: Vec<EtcdRemoval>,
+    /// The leader and the fragmented members, as last observed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub databases: EtcdDatabases,
 }
 
 impl EtcdView {

@@ -56,6 +56,8 @@ impl State {
     pub fn why_step_waits(&self, cluster: &Cluster, operation: &Operation, node: &Node) -> Option<Message> {
         let step = operation.step_of(&node.id)?;
         let is_occupied = match step {
+            // The node's cycle may be waiting for the repair.
+            OperationStep::Job(_) if operation.targets.get(&node.id)?.is_repair => false,
             OperationStep::Job(kind) => is_busy(node, kind),
             // A user may be working on a drained machine.
             OperationStep::Cycle(_) => operation.is_automatic && node.maintenance.cycle.is_some(),
@@ -64,6 +66,7 @@ impl State {
             .or_else(|| why_unable(node, step.job()))
             .or_else(|| (!node.has_joined()).then(msg::not_joined_yet))
             .or_else(|| is_occupied.then(msg::target_in_maintenance))
+            .or_else(|| self.why_etcd_leader_waits(cluster, operation, node))
     }
 
     /// Returns the current step of `operation` on `node`, if only the policy and the planner can hold it back.
@@ -86,6 +89,8 @@ impl Operation {
     pub const fn overrides(&self, target: &Target) -> &'static [Override] {
         match (self.is_automatic, target.is_urgent) {
             (true, _) => &[],
+            (false, true) if target.is_repair => &[Override::Now, Override::Repair],
+            (false, false) if target.is_repair => &[Override::Requested, Override::Repair],
             (false, true) => &[Override::Now],
             (false, false) => &[Override::Requested],
         }

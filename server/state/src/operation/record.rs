@@ -94,6 +94,9 @@ pub struct Target {
     /// Whether a user has requested the work for this node with `--now`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_urgent: bool,
+    /// Whether the work may bring back control planes that are down, so that it must not wait for them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_repair: bool,
     /// The node's index in [`Operation::groups`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub group: usize,

@@ -2,6 +2,7 @@
 
 use muster_model::ca_rotation::{PkiUpdate, UPDATE_PATH};
 use muster_model::enums::OsUpdates;
+use muster_model::etcd::MemberStatus;
 use muster_model::host::{HOST_PATH, HostConfiguration};
 use muster_model::maintenance::patch::Patch;
 use serde_json::json;
@@ -36,6 +37,7 @@ fn case(kind: JobKind) -> Option<(Deaf, &'static str)> {
         JobKind::PrepareHost | JobKind::UpdateHost => (Deaf::Kernel, "reduced the sysctl vm.nr_hugepages from 64 to 0"),
         JobKind::PreparePatch => (Deaf::Apt, "cannot get the canary's fix 2"),
         JobKind::Patch => (Deaf::Apt, "did not install fix 2"),
+        JobKind::DefragmentEtcd => (Deaf::Etcd, "90 of the 100 MiB of etcd's database are still free"),
         JobKind::UpgradeAgent => return None,
         _ => panic!("{kind} declares an effect, so it needs a case"),
     })
@@ -53,6 +55,11 @@ async fn run(kind: JobKind, deaf: Option<Deaf>) -> Result<(), Failure> {
             Generation { number: 1, pool: json!({ "maxPods": 200 }), ..Generation::default() }.run(&host, kind).await
         }
         JobKind::UpdateKubeconfigs => switch(&host, kind, FORMER).await,
+        JobKind::DefragmentEtcd => {
+            let database = MemberStatus { db_bytes: 100 << 20, used_bytes: 10 << 20, ..MemberStatus::default() };
+            host.world().etcd_databases = vec![database];
+            execute_argument(&Kubeadm::new(host), kind, JobArgument::None, Payload::default()).await
+        }
         JobKind::RestartKubelet => {
             execute_argument(&Kubeadm::new(host), kind, JobArgument::None, Payload::default()).await
         }

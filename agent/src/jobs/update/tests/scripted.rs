@@ -107,6 +107,8 @@ pub(super) enum Deaf {
     Kernel,
     /// The version of the package `fix` stays 1.
     Apt,
+    /// A defragmentation leaves etcd's database as it is.
+    Etcd,
 }
 
 #[derive(Default)]
@@ -114,6 +116,8 @@ pub(super) struct World {
     pub(super) files: BTreeMap<String, String>,
     /// The recorded commands and signals.
     pub(super) calls: Vec<String>,
+    /// The status of each etcd member, starting with the local one. If empty, members report only versions.
+    pub(super) etcd_databases: Vec<MemberStatus>,
     /// The version of the running kubelet.
     pub(super) kubelet: Option<String>,
     /// The images of the running static Pods.
@@ -686,6 +690,25 @@ impl ClusterHost for Scripted {
         let settings = if world.deaf == Some(Deaf::Kubelet) { json!({}) } else { parse(&world.file(SETTINGS)) };
         Ok(Response { status: 200, body: json!({ "kubeletconfig": settings }).to_string().into() })
     }
+    async fn compact_etcd(&self, compaction: crate::clients::etcd::Compaction) -> Result<(), EtcdError> {
+        self.world().calls.push(format!("ETCD {compaction:?}"));
+        Ok(())
+    }
+    async fn defragment_etcd(&self) -> Result<(), EtcdError> {
+        let mut world = self.world();
+        world.calls.push("ETCD defragment".to_owned());
+        if world.deaf != Some(Deaf::Etcd) {
+            let own = &mut world.etcd_databases[0];
+            own.db_bytes = own.used_bytes;
+        }
+        Ok(())
+    }
+    async fn disarm_etcd_no_space(&self) -> Result<(), EtcdError> {
+        let mut world = self.world();
+        world.calls.push("ETCD disarm".to_owned());
+        world.etcd_databases.iter_mut().for_each(|status| status.alarms.clear());
+        Ok(())
+    }
     async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {
         Ok(self.world().silent_members.clone())
     }
@@ -696,6 +719,8 @@ impl ClusterHost for Scripted {
         };
         let world = self.world();
         let mut members: Vec<MemberReport> = world.etcd_versions.iter().map(member).collect();
+        let databases = world.etcd_databases.iter().cloned();
+        members.extend(databases.map(|status| MemberReport { status: Some(status), ..MemberReport::default() }));
         if members.is_empty() {
             let image = world.running.get("etcd").filter(|_| world.deaf != Some(Deaf::Manifests));
             members.push(member(&image.map_or("3.5.21", |image| name_and_tag(image).1)));

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
-    etcd::check_removal,
+    etcd::{check_removal, record::EtcdDatabases},
     limits,
     message::{Message, msg},
     record::{EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, LockKind, WatchedMember},
@@ -30,6 +30,8 @@ pub enum EtcdObserved {
     Members(Vec<WatchedMember>),
     /// The query failed, with this error message.
     Nothing(String),
+    /// The leader and the fragmented databases among the members that were last listed.
+    Databases(EtcdDatabases),
 }
 
 impl ObserveEtcd {
@@ -39,6 +41,7 @@ impl ObserveEtcd {
         let Some(cluster) = state.clusters.get(&self.cluster) else { return false };
         let view = cluster.etcd.as_ref();
         match &self.seen {
+            EtcdObserved::Databases(seen) => view.is_some_and(|it| it.databases != seen.clone().among(&it.members)),
             EtcdObserved::Nothing(_) => view.is_none_or(|view| view.problem.is_none()),
             EtcdObserved::Members(members) => {
                 let is_same =
@@ -57,6 +60,7 @@ impl ObserveEtcd {
         }
         let members = match self.seen {
             EtcdObserved::Nothing(message) => return record_query_failure(state, &self.cluster, &message, context),
+            EtcdObserved::Databases(databases) => return state.record_etcd_databases(&self.cluster, databases),
             EtcdObserved::Members(members) => checked(members)?,
         };
         let about = holder_awaiting_evidence(state, &self.cluster, self.after);

@@ -111,6 +111,8 @@ pub enum MaintenanceMove {
         /// The step.
         step: RemovalStep,
     },
+    /// The etcd members whose databases are large and mostly free are defragmented.
+    StartDefragmentation,
 }
 
 impl MaintenanceMove {
@@ -118,6 +120,7 @@ impl MaintenanceMove {
     pub const fn node(&self) -> Option<&NodeId> {
         match self {
             Self::EnterStage(_) | Self::EndRun | Self::StartPatch(_) | Self::ObserveSoak => None,
+            Self::StartDefragmentation => None,
             Self::StartTask { node, .. } | Self::StartStep { node, .. } | Self::LeaveOut { node, .. } => Some(node),
             Self::StartJob { node, .. } | Self::StartCycle { node, .. } | Self::Remove { node, .. } => Some(node),
             Self::DrainAgain(node) | Self::Return(node) | Self::LeaveBehind(node) | Self::InheritCycle(node) => {
@@ -172,6 +175,7 @@ impl AdvanceMaintenance {
             MaintenanceMove::StartStep { node, kind } => state.start_step_job(id, &node, kind)?,
             MaintenanceMove::LeaveOut { operation, node, why } => state.leave_out(id, operation, &node, why)?,
             MaintenanceMove::StartPatch(nodes) => state.start_automatic_patch(id, &nodes)?,
+            MaintenanceMove::StartDefragmentation => state.start_automatic_defragmentation(id)?,
             MaintenanceMove::ObserveSoak => {
                 // This is no progress, so it must not hide stalled work.
                 state.observe_soak(id);

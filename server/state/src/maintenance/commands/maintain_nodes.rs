@@ -71,6 +71,8 @@ pub enum NodeAction {
     /// Like `Patch`, but only for containerd and runc of the node's bundle.
     #[strum(to_string = "runtime-patch", serialize = "PatchRuntime")]
     PatchRuntime,
+    /// Compacts etcd, and defragments the control plane's member.
+    Defragment,
 }
 
 impl NodeAction {
@@ -91,6 +93,7 @@ impl NodeAction {
             Self::Uncordon => Some(Kind::Uncordon),
             Self::RestartKubelet => Some(Kind::KubeletRestart),
             Self::Patch | Self::PatchSecurity | Self::PatchRuntime => Some(Kind::Patch),
+            Self::Defragment => Some(Kind::Defragmentation),
             Self::Skip | Self::Retry => None,
         }
     }
@@ -102,6 +105,7 @@ impl NodeAction {
             Self::PatchSecurity => Some(OsUpdates::Security),
             Self::PatchRuntime => Some(OsUpdates::None),
             Self::Drain | Self::Reboot | Self::Uncordon | Self::Skip | Self::Retry | Self::RestartKubelet => None,
+            Self::Defragment => None,
         }
     }
 
@@ -164,6 +168,8 @@ impl MaintainNodes {
     fn request_operations(&self, state: &mut State) {
         if let Some(updates) = self.action.updates() {
             state.request_patch(&self.nodes, Some(updates), &self.drain);
+        } else if self.action == NodeAction::Defragment {
+            state.request_defragmentation(&self.nodes);
         } else if let Some(kind) = self.action.kind_with_steps() {
             let by_pool = |_: &State, cluster: &Cluster, node: &Node| (cluster.pool_index(node), Target::default());
             state.request_steps(kind, &self.nodes, &self.drain, by_pool);
@@ -198,6 +204,8 @@ impl MaintainNodes {
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
         if let Some(updates) = self.action.updates() {
             return state.patch_refusal(cluster, node, updates);
+        } else if self.action == NodeAction::Defragment {
+            return cluster.defragmentation_refusal(node);
         } else if let Some(kind) = self.action.kind_with_steps() {
             return why_refused(cluster, node, kind);
         }
@@ -236,7 +244,9 @@ impl MaintainNodes {
             }
             NodeAction::Reboot => state.why_etcd_must_run(cluster, node, &self.undrained_reboot(state, &node.id)?)?,
             NodeAction::Patch | NodeAction::PatchSecurity | NodeAction::PatchRuntime => return None,
-            NodeAction::Drain | NodeAction::Uncordon | NodeAction::RestartKubelet => return None,
+            NodeAction::Drain | NodeAction::Uncordon | NodeAction::RestartKubelet | NodeAction::Defragment => {
+                return None;
+            }
         };
         Some(problem)
     }
@@ -281,6 +291,7 @@ impl MaintainNodes {
                 NodeAction::RestartKubelet | NodeAction::Patch | NodeAction::PatchSecurity | NodeAction::PatchRuntime,
                 _,
             ) => {}
+            (NodeAction::Defragment, _) => {}
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
             (NodeAction::Reboot, Some(cycle)) if is_rebooting(cycle) => {
                 cycle.override_drain(&self.drain, Purpose::Reboot);

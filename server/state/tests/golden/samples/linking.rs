@@ -56,6 +56,10 @@ pub(in crate::golden) fn etcd() -> (EtcdView, ClusterLock) {
         since_ms: 7,
         problem: Some(EtcdProblem { message: "refused".into(), since_ms: 8 }),
         removals: vec![EtcdRemoval { member: "8e9e".into(), by_user: false, since_ms: 9 }],
+        databases: muster_state::etcd::record::EtcdDatabases {
+            leader: Some("8e9e".into()),
+            fragmented: ["8e9e".to_owned()].into(),
+        },
     };
     let lock = ClusterLock {
         holder: Some("n1".into()),

@@ -132,6 +132,7 @@ pub(super) fn add_to(world: &mut World) {
         name: "w1".into(),
         since_ms: 1,
         is_urgent: true,
+        is_repair: true,
         outcome: Some(Outcome::Failed("gone".into())),
         group: 1,
         steps: vec![OperationStep::Job(JobKind::Inspect), OperationStep::Cycle(JobKind::Reboot)],
