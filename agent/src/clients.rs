@@ -69,7 +69,7 @@ pub trait ClusterHost: Host {
     }
 
     /// Lists the etcd members and queries the status of each. Takes less than 8 seconds. Fails only
-    /// if this machine's own member cannot be queried.
+    /// if this machine's static Pod cannot be queried or, without one, no endpoint of its API server.
     async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
         Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
     }

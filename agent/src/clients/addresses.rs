@@ -8,7 +8,7 @@ use crate::host::manifests::flag_values;
 use crate::host::static_pods::{API, ETCD, Pod};
 
 /// Reads a static Pod's manifest without its comment lines.
-fn manifest(host: &dyn Host, pod: Pod) -> Option<String> {
+pub(super) fn manifest(host: &dyn Host, pod: Pod) -> Option<String> {
     let content = host.read(&pod.manifest()).ok()?;
     let content = String::from_utf8_lossy(&content);
     Some(content.lines().filter(|line| !line.trim_start().starts_with('#')).collect::<Vec<_>>().join("\n"))

@@ -1,17 +1,24 @@
 //! The agent's etcd client: member lists, member removal, status and snapshots.
 
+mod access;
+
+use std::collections::BTreeSet;
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use muster_model::address::Address;
 use muster_model::etcd::{EtcdReport, MemberReport};
 use muster_proto::etcd::cluster_client::ClusterClient;
 use muster_proto::etcd::kv_client::KvClient;
 use muster_proto::etcd::maintenance_client::MaintenanceClient;
 use muster_proto::etcd::{
     AlarmRequest, CompactionRequest, DefragmentRequest, Member, MemberListRequest, MemberListResponse,
-    MemberRemoveRequest, MoveLeaderRequest, RangeRequest, SnapshotRequest, StatusRequest,
+    MemberRemoveRequest, MoveLeaderRequest, RangeRequest, SnapshotRequest, StatusRequest, StatusResponse,
 };
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -24,9 +31,7 @@ use super::connection;
 use crate::host::Host;
 use crate::report::{EtcdMember, EtcdMembers};
 
-const CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
-const CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.crt";
-const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
+pub(crate) use access::Access;
 
 /// The request timeout. A local etcd responds within milliseconds, except during an election.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -52,7 +57,7 @@ pub enum EtcdError {
     #[error("cannot read {path}: {source}")]
     Files {
         /// The path of the certificate or key file.
-        path: &'static str,
+        path: String,
         /// The underlying I/O error.
         source: io::Error,
     },
@@ -62,6 +67,9 @@ pub enum EtcdError {
     /// The local etcd member does not respond.
     #[error("the local etcd does not answer: {0}")]
     Unreachable(String),
+    /// The machine has no etcd static Pod, and its API server gives no way to reach etcd.
+    #[error("Muster cannot connect to etcd: {0}")]
+    NoAccess(String),
     /// A request to a remote etcd member failed or timed out.
     #[error("{0}")]
     Request(String),
@@ -172,6 +180,10 @@ async fn request_member_list(host: &dyn Host, linearizable: bool) -> Result<Memb
 /// # Errors
 /// Fails if the client certificates are unusable, or the local member is down or has no quorum.
 pub(crate) async fn unhealthy_voters(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
+    if !Access::find(host)?.is_static_pod {
+        let all = Box::pin(report(host)).await?;
+        return unhealthy_elsewhere(host, all);
+    }
     let own = request_member_list(host, true).await.map_err(|error| match error {
         EtcdError::Unreachable(_) => EtcdError::Unreachable("it is not running or has no quorum".to_owned()),
         other => other,
@@ -187,21 +199,77 @@ pub(crate) async fn unhealthy_voters(host: &dyn Host) -> Result<Vec<String>, Etc
     Ok(silent)
 }
 
+/// Returns the names of the voters on other machines that do not respond or have no leader.
+fn unhealthy_elsewhere(host: &dyn Host, report: EtcdReport) -> Result<Vec<String>, EtcdError> {
+    if !report.has_quorum {
+        return Err(EtcdError::Request("etcd has no quorum".to_owned()));
+    }
+    let is_own = |member: &MemberReport| {
+        let mut peers = member.peer_urls.iter().filter_map(|url| Address::of_url(url)?.host().parse::<IpAddr>().ok());
+        peers.any(|address| host.has_address(address))
+    };
+    let is_healthy = |member: &MemberReport| member.status.as_ref().is_some_and(|status| status.has_leader);
+    let unhealthy = report.members.into_iter().filter(|it| !it.learner && !is_healthy(it) && !is_own(it));
+    Ok(unhealthy.map(|member| member.name).collect())
+}
+
+/// Asks all endpoints for the member list, and returns the first that responds, with its list.
+async fn first_member_list(
+    access: &Access,
+    config: &Arc<ClientConfig>,
+    linearizable: bool,
+) -> Result<(String, MemberListResponse), EtcdError> {
+    let mut requests = FuturesUnordered::new();
+    for endpoint in access.endpoints.clone() {
+        let config = config.clone();
+        requests.push(async move {
+            let list = |mut client: ClusterClient<Channel>| async move {
+                client.member_list(MemberListRequest { linearizable }).await
+            };
+            let answer = request(&endpoint, config, list).await;
+            (endpoint, answer)
+        });
+    }
+    let mut errors = BTreeSet::new();
+    while let Some((endpoint, answer)) = requests.next().await {
+        match answer {
+            Ok(list) => return Ok((endpoint, list)),
+            Err(why) if access.is_static_pod => return Err(EtcdError::Unreachable(why)),
+            Err(why) => errors.insert(if why.starts_with(&endpoint) { why } else { format!("{endpoint}: {why}") }),
+        };
+    }
+    Err(EtcdError::Request(format!(
+        "no etcd endpoint of the API server answers: {}",
+        Vec::from_iter(errors).join("; ")
+    )))
+}
+
 /// Lists the etcd members and queries the status of each. Implements [`Host::etcd_report`].
 pub(crate) async fn report(host: &dyn Host) -> Result<EtcdReport, EtcdError> {
-    let config = Arc::new(tls(host)?);
+    let access = Access::find(host)?;
+    let config = access.tls(host)?;
     // Run both reads concurrently: without a quorum, the linearizable read blocks until its
     // timeout.
-    let (linearizable, local) = tokio::join!(request_member_list(host, true), request_member_list(host, false));
-    let (has_quorum, local_address) = (linearizable.is_ok(), etcd_address(host));
-    let list = linearizable.or(local)?;
-    let local_id = list.header.map(|header| header.member_id);
+    let (linearizable, cached) =
+        tokio::join!(first_member_list(&access, &config, true), first_member_list(&access, &config, false));
+    let has_quorum = linearizable.is_ok();
+    let (_, list) = linearizable.or(cached)?;
+    let queries = status_addresses(access, &list).into_iter().map(|address| query_status(address, config.clone()));
+    let statuses = join_all(queries).await;
     let members = list.members.into_iter().map(|member| {
-        let advertised = member.client_ur_ls.first().and_then(|url| url.strip_prefix("https://")).map(str::to_owned);
-        let address = if Some(member.id) == local_id { Some(local_address.clone()) } else { advertised };
-        member_report(member, address, config.clone())
+        let status = statuses.iter().flatten().find(|status| status.member_id() == Some(member.id));
+        member.into_report(status)
     });
-    Ok(EtcdReport { has_quorum, members: join_all(members).await })
+    Ok(EtcdReport { has_quorum, members: members.collect() })
+}
+
+/// Returns each `HOST:PORT` at which a member in `list` may respond. An endpoint may be a load balancer, and a member
+/// may advertise an address that this machine cannot reach.
+fn status_addresses(access: Access, list: &MemberListResponse) -> BTreeSet<String> {
+    let local_id = list.header.map(|header| header.member_id).filter(|_| access.is_static_pod);
+    let others = list.members.iter().filter(|member| Some(member.id) != local_id);
+    let advertised = others.filter_map(|member| member.client_ur_ls.first()?.strip_prefix("https://"));
+    advertised.map(str::to_owned).chain(access.endpoints).collect()
 }
 
 /// Returns the revision of the local member. Implements [`Host::etcd_revision`].
@@ -288,23 +356,27 @@ pub(crate) fn alarm(report: &EtcdReport) -> Option<&String> {
     report.members.iter().find_map(|member| member.status.as_ref()?.alarms.first())
 }
 
-async fn member_report(member: Member, address: Option<String>, config: Arc<ClientConfig>) -> MemberReport {
+async fn query_status(address: String, config: Arc<ClientConfig>) -> Option<StatusResponse> {
     let query = async {
-        let channel = connect(&address?, config).await.ok()?;
+        let channel = connect(&address, config).await.ok()?;
         MaintenanceClient::new(channel).status(StatusRequest {}).await.ok()
     };
-    let status = timeout(STATUS_TIMEOUT, Box::pin(query)).await.ok().flatten();
-    member.into_report(status.as_ref().map(tonic::Response::get_ref))
+    timeout(STATUS_TIMEOUT, Box::pin(query)).await.ok().flatten().map(tonic::Response::into_inner)
 }
 
-/// Streams a snapshot of the local etcd of `host` into `file`.
+/// Streams a snapshot into `file`: of the static Pod of `host`, or else of a member that has a quorum.
 ///
 /// # Errors
 /// Returns a message if etcd fails, the snapshot exceeds `bytes_max`, or the file cannot be
 /// written.
 pub(crate) async fn snapshot(host: &dyn Host, file: &mut tokio::fs::File, bytes_max: u64) -> Result<(), String> {
-    let config = Arc::new(tls(host).map_err(|error| error.to_string())?);
-    let channel = connect(&etcd_address(host), config).await?;
+    let access = Access::find(host).map_err(|error| error.to_string())?;
+    let config = access.tls(host).map_err(|error| error.to_string())?;
+    let endpoint = match access.is_static_pod {
+        true => etcd_address(host),
+        false => first_member_list(&access, &config, true).await.map_err(|error| error.to_string())?.0,
+    };
+    let channel = connect(&endpoint, config).await?;
     let refused = |status: tonic::Status| format!("etcd snapshot request failed: {}", status.message());
     let unwritten = |error: io::Error| format!("cannot write the snapshot to the agent's state directory: {error}");
     let mut client = MaintenanceClient::new(channel);
@@ -323,8 +395,7 @@ pub(crate) async fn snapshot(host: &dyn Host, file: &mut tokio::fs::File, bytes_
 }
 
 fn tls(host: &dyn Host) -> Result<ClientConfig, EtcdError> {
-    let read = |path: &'static str| host.read(path).map_err(|source| EtcdError::Files { path, source });
-    connection::mutual_tls(&read(CA)?, &read(CERTIFICATE)?, &read(KEY)?).map_err(EtcdError::Certificates)
+    Access::of_static_pod(host).read_files(host)
 }
 
 fn members(answer: MemberListResponse) -> EtcdMembers {

@@ -85,12 +85,18 @@ async fn capture(
     state_dir: &Path,
     without_quorum: bool,
 ) -> Result<(Preamble, File), Failure> {
+    let access = etcd::Access::find(host).map_err(|error| invalid(error.to_string()))?;
+    if without_quorum && !access.is_static_pod {
+        return Err(invalid("an external etcd is copied only while it has a quorum".to_owned()));
+    }
     let files = files::collect(host).map_err(invalid)?;
     let (file, size_limit) = unnamed_file(state_dir).map_err(|error| unwritten(state_dir, &error))?;
     let copied = if without_quorum {
         salvage::copy(host, &files::pod(&files, ETCD), &file, size_limit).await
-    } else {
+    } else if access.is_static_pod {
         copy_with_quorum(host, &file, size_limit).await
+    } else {
+        copy_through_api(host, &file, size_limit).await
     };
     copied.map_err(|why| Failure::untouched(Cause::EtcdUnhealthy, why))?;
     // The database must match the files, above all the keys that encrypt its Secrets.
@@ -103,6 +109,10 @@ async fn capture(
     // A member without quorum may not answer, and its report would have no cluster ID.
     if !without_quorum && let Ok(report) = host.etcd_report().await {
         report.cluster_id().unwrap_or_default().clone_into(&mut info.identity.etcd_cluster_id);
+        // An external etcd has no image, and a database before etcd 3.6 records no version.
+        if info.etcd_version.is_empty() {
+            info.etcd_version = report.members.into_iter().find_map(|it| it.status).unwrap_or_default().version;
+        }
     }
     if info.kubernetes_version.is_empty() {
         info.kubernetes_version = api::text(&configuration["kubernetesVersion"]);

@@ -13,6 +13,7 @@ use muster_model::maintenance::drain::REBOOT_REQUIRED;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use crate::clients::etcd::EtcdError;
 use crate::clients::{ClusterHost, api};
 use crate::host::boot::{BOOT_ID, boot_id};
 use crate::host::static_pods::ETCD;
@@ -131,10 +132,15 @@ async fn reboot_blocker(host: &dyn ClusterHost, undrained: Option<UndrainedReboo
         ));
     }
     // If the local etcd member is not running, a reboot cannot affect quorum.
-    ETCD.process(host).filter(|_| undrained != Some(UndrainedReboot::Force))?;
+    let runs_member = ETCD.process(host).is_some() || (!host.exists(&ETCD.manifest()) && host.is_running(ETCD.name));
+    if !runs_member || undrained == Some(UndrainedReboot::Force) {
+        return None;
+    }
     match host.silent_etcd_members().await {
         Ok(silent) if silent.is_empty() => None,
         Ok(silent) => Some((Cause::EtcdUnhealthy, format!("etcd on {} does not answer", silent.join(", ")))),
+        // Waiting would not help: the machine is a worker, or its etcd service has no TLS.
+        Err(EtcdError::NoAccess(_)) if !host.exists(&ETCD.manifest()) => None,
         Err(error) => Some((Cause::EtcdUnhealthy, error.to_string())),
     }
 }

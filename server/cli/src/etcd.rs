@@ -87,7 +87,7 @@ fn name(member: &EtcdMember) -> String {
 fn observed_etcd(cluster: &Cluster) -> Result<&Etcd, Failure> {
     cluster.etcd.as_ref().ok_or_else(|| {
         let name = plain(&show::cluster_name(cluster));
-        let why = "its members have not been observed yet, or its etcd is external";
+        let why = "its members have not been observed yet";
         Failure::new(Exit::Conflict, format!("no etcd status for cluster {name}: {why}"))
             .with_next(format!("muster cluster describe {name}"))
     })

@@ -99,6 +99,7 @@ pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> 
         (Type::AddonsReady, "Pending") => format!("an add-on of {name} is not applied yet"),
         (Type::AddonsReady, "Progressing") => format!("an add-on of {name} has not rolled out yet"),
         (Type::AddonsReady, _) => format!("an add-on of {name} is failing"),
+        (Type::SnapshotRecent, "NoControlPlane" | "FirstFailed") => format!("{name} has no etcd snapshot"),
         (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
         (Type::ConfigurationApplied, "RolloutCancelled") => format!("the rollout of {name} was cancelled"),
         (Type::ConfigurationApplied, "NodesAhead") => format!("the backup is older than the cluster {name}"),
@@ -173,13 +174,40 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
             fix!["" => "kubectl -n kube-system describe deployment,pods -l 'k8s-app in (kube-dns,coredns)'"]
         }
         (Type::AddonsReady, reason) => fix_addon(&name, reason),
-        (Type::SnapshotRecent, _) => fix!["fix the cause, then" => "muster cluster snapshot take {name}"],
+        (Type::SnapshotRecent, reason) => fix_snapshot(&name, reason),
         (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
     }
 }
 
+fn fix_snapshot(name: &str, reason: &str) -> Fix {
+    let take = match reason {
+        "NoControlPlane" => fix![
+            "enrol and approve a control plane (docs/provisioning/import-cluster.md), then"
+                => "muster node adopt --all --cluster {name}"
+        ],
+        _ => fix!["fix the cause, then" => "muster cluster snapshot take {name}"],
+    };
+    let opt_out = fix!["or, if you back up etcd in another way, set etcdSnapshots: false in the cluster file"];
+    if matches!(reason, "NoControlPlane" | "FirstFailed") { [take, opt_out].concat() } else { take }
+}
+
+/// Returns the fix for a member of an external etcd, which Muster can neither remove nor restore.
+fn fix_external_member(known: &FleetView<'_>, cluster: &Cluster, member: &str) -> Fix {
+    let node = claim::word(member);
+    let start = match control_planes::node_of(known, cluster, member) {
+        Some(_) => {
+            fix!["start its machine or its etcd service. To see why it stopped" => "muster logs {node} --unit etcd"]
+        }
+        None => fix!["start the members that are down, and check that the control planes reach their client URLs"],
+    };
+    [start, fix!["etcd is external, so replace a lost member with etcdctl (docs/clusters/external-etcd.md)"]].concat()
+}
+
 fn fix_members(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Fix {
     let (name, member) = (cluster_name(cluster), condition.nodes.first().map_or("NODE", String::as_str));
+    if cluster.spec.as_ref().is_some_and(|spec| spec.read().has_external_etcd()) {
+        return fix_external_member(known, cluster, member);
+    }
     let (node, removal) = (claim::word(member), |when| control_planes::removal(known, cluster, member, when));
     match (kind, condition.reason.as_str()) {
         (Type::EtcdQuorum, _) if condition.message.contains(CRASH_LOOPING) => fix![

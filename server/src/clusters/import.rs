@@ -2,6 +2,7 @@
 //! is authoritative: a spec that contradicts it is rejected.
 
 use muster_kubeadm::{
+    config::DEFAULT_CERTIFICATES_DIR,
     import_compatibility::{CompatibilityReport, Survey},
     pin::pins_of_pem,
     version::KubernetesVersion,
@@ -167,9 +168,22 @@ fn assess_control_plane_support(files: &PkiFiles, found: &Survey, spec: &Cluster
     }
     verdict.workers_only.extend(found.pki_mismatch(&files.0));
     if !verdict.workers_only.is_empty() {
-        verdict.notes.push(REIMPORT_HINT.to_owned());
+        verdict.notes.push(control_plane_hint(found, spec));
     }
     verdict
+}
+
+/// Returns how an imported cluster that accepts only workers can come to accept control planes.
+fn control_plane_hint(found: &Survey, spec: &ClusterSpec) -> String {
+    let directory = found.configuration.as_found().and_then(|written| written.whole["certificatesDir"].as_str());
+    match directory.map(|directory| directory.trim_end_matches('/')) {
+        None | Some("" | DEFAULT_CERTIFICATES_DIR) => REIMPORT_HINT.to_owned(),
+        Some(_) => format!(
+            "to add control planes, adopt all machines, and run `muster cluster convert {}`, which gives them \
+             kubeadm's layout (docs/provisioning/kubespray.md)",
+            spec.name
+        ),
+    }
 }
 
 /// Returns a note if another cluster in the fleet has the same CA.

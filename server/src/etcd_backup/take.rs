@@ -91,7 +91,7 @@ pub enum Taken {
 
 /// Returns the ID and name of `node`, or else of the control plane whose turn it is.
 fn taker(state: &State, cluster: &Cluster, node: Option<&NodeId>) -> Result<(NodeId, NodeName), String> {
-    let node = match node.filter(|_| !cluster.spec.has_external_etcd()) {
+    let node = match node {
         None => state.snapshot_taker(cluster)?,
         Some(id) => state
             .joined_control_planes(&cluster.id)

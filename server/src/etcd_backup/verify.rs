@@ -67,6 +67,8 @@ impl Verifier {
         let keys = [SigningKey::Cluster, SigningKey::FrontProxy, SigningKey::Etcd, SigningKey::ServiceAccount];
         keys.into_iter()
             .filter(|key| !cluster.is_rotating(*key))
+            // An external etcd has its own CA, which is not in kubeadm's directory.
+            .filter(|key| *key != SigningKey::Etcd || !cluster.spec.has_external_etcd())
             .map(SigningKey::public_file)
             .filter(is_stale)
             .map(str::to_owned)

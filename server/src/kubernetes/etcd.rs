@@ -1,5 +1,5 @@
-//! Monitors each cluster's etcd and removes etcd members. Runs on the Muster leader, and skips
-//! external etcd.
+//! Monitors each cluster's etcd and removes etcd members. Runs on the Muster leader. An external
+//! etcd is only monitored.
 //!
 //! The result of each check is committed to the Raft log. The state machine decides which members
 //! to remove, and etcd is checked once more before each removal. Repeating a removal is harmless,
@@ -18,7 +18,7 @@ use muster_state::{
     command::{EndEtcdRemoval, EtcdObserved, ObserveEtcd},
     etcd::record::EtcdDatabases,
     operation::Kind,
-    record::{EtcdMember, EtcdRemoval, LockKind, Node, WatchedMember},
+    record::{Cluster, EtcdMember, EtcdRemoval, LockKind, Node, WatchedMember},
 };
 
 use self::client::EtcdError;
@@ -64,13 +64,9 @@ pub(super) async fn monitor(shared: &Shared) {
 /// a fresh, linearizable member list. Any other result is recorded as a failure.
 pub(crate) async fn refresh(server: &Server, id: &ClusterId) -> Result<(), ProposeError> {
     let mut watcher = Watcher { server, id, observer: Observer::new(server, id), failures: 0 };
-    let (after, is_external) = server.store.read(|state| {
-        (state.last_event, state.clusters.get(id).is_some_and(|cluster| cluster.spec.has_external_etcd()))
-    });
-    match Box::pin(watcher.observer.observe()).await {
-        Observed::NoAccess if is_external => Ok(()),
-        observed => watcher.record_observation(after, observed).await,
-    }
+    let after = server.store.read(|state| state.last_event);
+    let observed = Box::pin(watcher.observer.observe()).await;
+    watcher.record_observation(after, observed).await
 }
 
 struct Watcher<'a> {
@@ -125,6 +121,7 @@ impl Watcher<'_> {
             Observed::Report(report) if report.has_quorum => {
                 EtcdObserved::Members(report.members.into_iter().map(watched).collect())
             }
+            _ if !self.is_monitored() => return Ok(()),
             failed => EtcdObserved::Nothing(failed.problem()),
         };
         self.record(after, seen).await
@@ -136,6 +133,10 @@ impl Watcher<'_> {
             self.server.store.propose(command).await?;
         }
         Ok(())
+    }
+
+    fn is_monitored(&self) -> bool {
+        self.server.store.read(|state| state.clusters.get(self.id).is_none_or(Cluster::is_etcd_monitored))
     }
 
     /// Removes the etcd members that are still marked for removal after the latest observation.

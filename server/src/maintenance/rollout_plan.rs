@@ -279,7 +279,7 @@ impl<'a> Inputs<'a> {
         let estimate = |stage| self.estimator().step(TimedStep::Upgrade(stage), |node| lacks(&node));
         let download = format!("download binaries and images from {}; no downtime", self.source(release));
         let mut steps = vec![(download, estimate(Stage::Check) + estimate(Stage::Prepare))];
-        if !self.request.options.no_snapshot && !self.cluster.spec.has_external_etcd() {
+        if !self.request.options.no_snapshot {
             steps
                 .push(("take an etcd snapshot: it is the only way to roll back".to_owned(), estimate(Stage::Snapshot)));
         }

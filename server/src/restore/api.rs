@@ -103,6 +103,7 @@ async fn await_agent_upgrades(server: &Server, id: &ClusterId, body: &RestoreClu
 
 fn parse(state: &State, body: &RestoreClusterRequest) -> Result<RestoreCluster, OperationError> {
     let cluster = resolve::cluster(state, "cluster", &body.cluster)?;
+    cluster.check_etcd_is_restorable().map_err(ProposeError::Refused)?;
     let powered_off = body.powered_off.iter().map(|name| parse_node_name("powered_off", name));
     let running = cluster.restore.as_ref().filter(|restore| restore.is_running());
     let fenced = state.unreachable_control_planes(cluster).into_iter().filter(|name| state.is_fenced(cluster, name));

@@ -3,6 +3,7 @@
 //! is sent to etcd.
 
 pub(crate) mod commands;
+mod hosts;
 pub(crate) mod messages;
 mod policy;
 pub mod record;

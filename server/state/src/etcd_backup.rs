@@ -94,10 +94,10 @@ impl State {
     }
 
     /// Returns the time of the cluster's newest etcd snapshot or, if it has none, of its first
-    /// control-plane join, in Unix milliseconds. Returns `None` if there is neither, if snapshots
-    /// are disabled, or if etcd is external.
+    /// control-plane join, in Unix milliseconds. Returns `None` if there is neither, or if snapshots
+    /// are disabled.
     pub fn snapshot_pending_since(&self, cluster: &Cluster) -> Option<u64> {
-        if cluster.spec.etcd_snapshots == Some(false) || cluster.spec.has_external_etcd() {
+        if cluster.spec.etcd_snapshots == Some(false) {
             return None;
         }
         let steps = self.joined_control_planes(&cluster.id).flat_map(|node| &node.steps);
@@ -136,11 +136,8 @@ impl State {
     /// after a failure, so that one node with bad data does not spoil every snapshot.
     ///
     /// # Errors
-    /// Returns a message if etcd is external or no connected control-plane node can take snapshots.
+    /// Returns a message if no connected control-plane node can take snapshots.
     pub fn snapshot_taker<'a>(&'a self, cluster: &'a Cluster) -> Result<&'a Node, &'static str> {
-        if cluster.spec.has_external_etcd() {
-            return Err("its etcd is external and must be backed up separately");
-        }
         let mut able: Vec<&Node> =
             self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
         // Simulated snapshots must not displace real ones.

@@ -105,7 +105,7 @@ impl State {
 
     /// Returns the maintenance domain that holds a majority of several etcd members, if there is one.
     pub fn etcd_majority<'a>(&'a self, cluster: &'a Cluster) -> Option<EtcdMajority<'a>> {
-        if cluster.spec.has_external_etcd() {
+        if !self.is_etcd_on_control_planes(cluster) {
             return None;
         }
         let (mut domains, mut voters) = (BTreeMap::<Domain<'_>, Vec<String>>::new(), 0);

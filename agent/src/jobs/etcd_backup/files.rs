@@ -11,6 +11,7 @@ use muster_trust::snapshot::{HostFile, PREAMBLE_BYTES_MAX, is_host_path};
 use serde_json::Value;
 use zeroize::Zeroizing;
 
+use crate::clients::etcd::Access;
 use crate::host::Host;
 use crate::host::static_pods::{API, ETCD, PODS, Pod};
 use crate::jobs::configuration::{self, manifest};
@@ -50,7 +51,7 @@ const ENCRYPTION_FLAG: &str = "encryption-provider-config";
 /// Reads the files that a snapshot of `host` includes.
 ///
 /// # Errors
-/// Returns a message if a file is unreadable or too large, or if the manifest of etcd or the API
+/// Returns a message if a file is unreadable or too large, or if the manifest of a stacked etcd or the API
 /// server, `ca.crt` or the encryption configuration is missing.
 pub(super) fn collect(host: &dyn Host) -> Result<Files, String> {
     let mut collector = Collector { host, files: Files::new(), bytes: 0 };
@@ -69,7 +70,9 @@ pub(super) fn collect(host: &dyn Host) -> Result<Files, String> {
     }
     let files = collector.files;
     let mut required = vec![format!("{PKI}/ca.crt")];
-    if let Some(invalid) = [API, ETCD].into_iter().find(|component| !pod(&files, *component).is_object()) {
+    let is_external = Access::find(host).is_ok_and(|access| !access.is_static_pod);
+    let mut needed = [API, ETCD].into_iter().filter(|component| *component == API || !is_external);
+    if let Some(invalid) = needed.find(|component| !pod(&files, *component).is_object()) {
         return Err(format!("{} is missing or is not a Pod manifest: restore that file", invalid.manifest()));
     }
     let api = pod(&files, API);

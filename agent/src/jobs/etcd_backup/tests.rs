@@ -201,6 +201,30 @@ async fn snapshot_carries_the_configuration_in_its_database_and_the_versions_tha
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
+async fn external_etcd_is_copied_and_observed_with_the_flags_of_the_api_server() {
+    let mut etcd = Box::pin(Etcd::start()).await;
+    let revision = etcd.put_configuration("prod");
+    etcd.host.rename("/etc/kubernetes/pki/etcd", "/ssl").unwrap();
+    etcd.host.remove_all(&ETCD.manifest()).unwrap();
+    let [[_, first, _], [_, second, _]] = etcd.ports;
+    let command = [
+        format!("--etcd-servers=https://127.0.0.1:{second},https://127.0.0.1:{first}"),
+        "--etcd-cafile=/ssl/ca.crt".to_owned(),
+        "--etcd-certfile=/ssl/healthcheck-client.crt".to_owned(),
+        "--etcd-keyfile=/ssl/healthcheck-client.key".to_owned(),
+    ];
+    let pod = json!({ "spec": { "containers": [{ "command": command }] } });
+    etcd.host.write_atomic(&API.manifest(), 0o600, pod.to_string().as_bytes()).unwrap();
+    assert_eq!(etcd.snapshot(false).await.unwrap().revision, revision);
+    etcd.kill_all_but(1);
+    let report = etcd.host.etcd_report().await.unwrap();
+    let down: Vec<&str> = report.members.iter().filter(|it| it.status.is_none()).map(|it| it.name.as_str()).collect();
+    assert_eq!((report.has_quorum, down), (false, vec!["m1"]));
+    assert_eq!(etcd.snapshot(false).await.unwrap_err().cause, Cause::EtcdUnhealthy);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs etcd"]
 async fn member_without_quorum_is_copied_whether_it_is_running_killed_or_restarted() {
     let mut etcd = Box::pin(Etcd::start()).await;
     let revision = etcd.put_configuration("prod");

@@ -93,7 +93,8 @@ impl Restore<'_> {
         let defaults = self.run("kubeadm", &["config", "images", "list", "--config", &self.path(CONFIG)]).await?;
         let default = |name: &str| defaults.iter().find(|image| image.contains(&format!("/{name}:"))).cloned();
         let image = render::image(&self.manifest_text(ETCD), ETCD).or_else(|| default(ETCD.name));
-        let image = image.ok_or_else(|| refusal("the cluster's etcd is external: restore it with its own tools"))?;
+        let image = image.filter(|_| config.cluster["etcd"]["external"].is_null());
+        let image = image.ok_or_else(|| refusal("the snapshot is of an external etcd: restore a later snapshot"))?;
         let runs = render::version(Some(image.clone()));
         check_etcd_version(&image, runs, [&etcd_version, &info.etcd_version])?;
         let configured = config.cluster["etcd"]["local"]["dataDir"].as_str().unwrap_or(ETCD_DIR).trim_end_matches('/');

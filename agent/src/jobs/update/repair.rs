@@ -62,9 +62,9 @@ impl Upgrade<'_> {
             return true;
         }
         let Ok(report) = self.host.etcd_report().await else { return false };
+        let Ok(local) = self.host.etcd_members(false).await else { return false };
         let voters = || report.members.iter().filter(|member| !member.learner);
-        let others =
-            voters().filter(|it| it.name != self.job.node_name && it.status.as_ref().is_some_and(|it| it.has_leader));
+        let others = voters().filter(|it| it.id != local.self_id && it.status.as_ref().is_some_and(|it| it.has_leader));
         others.count() * 2 > voters().count()
     }
 

@@ -68,6 +68,7 @@ async fn read(host: &dyn Host, query: &Query, journal_from_us: Option<u64>) -> R
         Unit::Kubelet | Unit::Containerd => format!("--unit={}", query.unit),
         // --dmesg would leave out earlier boots.
         Unit::Kernel => "_TRANSPORT=kernel".to_owned(),
+        Unit::Etcd if has_etcd_service(host) => "--unit=etcd".to_owned(),
         Unit::Etcd | Unit::KubeApiserver | Unit::KubeControllerManager | Unit::KubeScheduler => {
             return static_pod(host, query.unit.into(), &query.node_name);
         }
@@ -107,6 +108,12 @@ fn static_pod(host: &dyn Host, name: &str, node_name: &str) -> Result<Vec<Line>,
     runs.sort_by_key(|run| run.written_ms);
     let lines = runs.iter().skip(runs.len().saturating_sub(2)).flat_map(|run| &run.lines);
     Ok(lines.filter_map(|line| container_line(line)).collect())
+}
+
+/// Checks whether etcd is a systemd service on this machine, and not a static Pod.
+fn has_etcd_service(host: &dyn Host) -> bool {
+    let has_unit = ["/etc", "/usr/lib"].iter().any(|root| host.exists(&format!("{root}/systemd/system/etcd.service")));
+    has_unit && !host.exists("/etc/kubernetes/manifests/etcd.yaml")
 }
 
 /// Parses the CRI's format, `TIME STREAM TAG TEXT`. The runtime writes the time in its own zone.

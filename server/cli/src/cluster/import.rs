@@ -1,5 +1,7 @@
 //! `muster cluster import`: imports an existing cluster from its kubeconfig, its PKI, or both.
 
+mod scope;
+
 use std::path::Path;
 
 use muster_kubeadm::kubeadm_file::{self, ConvertedConfig};
@@ -47,6 +49,7 @@ pub(crate) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
     let pki = args.pki.as_deref().map(|directory| read_pki(directory, console)).transpose()?.unwrap_or_default();
     let kubeconfig = args.kubeconfig.as_deref().map(|path| read_kubeconfig(path, console)).transpose()?;
     let name = args.name.clone().unwrap_or_default();
+    let has_etcd_key = pki.iter().any(|it| it.name == pki::file::ETCD_CA_KEY);
     let request = ImportClusterRequest {
         request_id: request_id(),
         spec: Some((&spec(args)).into()),
@@ -64,6 +67,9 @@ pub(crate) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
     console.print_result("Cluster", &imported, &name, &text)?;
     console.info(&format!("{name} imported"));
     warn(&imported, console);
+    for line in scope::describe(&imported, has_etcd_key) {
+        console.info(&plain(&line));
+    }
     console.next(&plain(&format!(
         "save the cluster file, enrol each machine with `muster snippet shell`, approve it under its Node's name, \
          and run `muster node adopt --all --cluster {}`",

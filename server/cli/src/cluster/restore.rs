@@ -91,7 +91,8 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
         Stage::Rejoin => has_quorum && args.snapshot.is_none(),
         _ => args.snapshot.is_none(),
     });
-    let (plan, saved) = match is_moot {
+    // The server refuses to restore an external etcd, and says what to do instead.
+    let (plan, saved) = match is_moot || show::spec(&cluster).has_external_etcd() {
         true => (plan(&request, session, console, is_failed_precondition).await?, Vec::new()),
         false => Box::pin(salvage_and_plan(args, &name, &request, session, console)).await?,
     };

@@ -39,8 +39,6 @@ impl Change for TakeSnapshot {
     async fn plan(&self, cluster: Cluster, _: &Session, _: &mut Console) -> Result<Plan<String>, Failure> {
         Ok(if !cluster.initialised {
             Plan::skip(&cluster, "it has no control plane yet")
-        } else if show::spec(&cluster).has_external_etcd() {
-            Plan::skip(&cluster, "its etcd is external")
         } else {
             Plan::confirm(&cluster, "Take an etcd snapshot", show::cluster_name(&cluster))
         })

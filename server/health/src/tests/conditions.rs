@@ -102,6 +102,8 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("NodeResourcesAvailable", "MemoryPressure", "short of resources on w1", "--sort -rss"),
         ("DNSReady", "NoEndpoints", "no ready endpoints", "k8s-app in (kube-dns,coredns)"),
         ("SnapshotRecent", "Failing", "no etcd snapshot", "snapshot take prod"),
+        ("SnapshotRecent", "FirstFailed", "has no etcd snapshot", "etcdSnapshots: false"),
+        ("SnapshotRecent", "NoControlPlane", "has no etcd snapshot", "node adopt --all --cluster prod"),
     ] {
         let condition =
             Condition { last_transition_time: ago(0), message: "why".into(), ..failed(kind, reason, &["w1"]) };

@@ -145,7 +145,6 @@ fn rollout_view(state: &State, cluster: &Cluster, machines: &[NodeView], now_ms:
         },
         has_snapshot: rollout.options.no_snapshot
             || (generation.is_some() && !machines.iter().any(|it| it.needs.contains(JobKind::UpdateControlPlane)))
-            || cluster.spec.has_external_etcd()
             || state.newest_snapshot(cluster).is_some_and(|snapshot| snapshot.taken_ms >= record.stage_ms()),
         settings_kept: generation.is_some()
             || ((drift.upgraded_ms == 0 || drift.settings.checked_ms > drift.upgraded_ms)

@@ -44,7 +44,9 @@ pub(super) fn blockers(state: &State, cluster: &Cluster, intent: &Intent) -> Vec
             .map(|why| Problem::of(Kind::Conflict, why.to_string())),
     );
     let Some(keys) = intent.new_keys() else { return all };
-    let members = cluster.etcd.iter().flat_map(|view| &view.members).map(|it| &it.member);
+    // A rotation leaves an external etcd and its CA alone.
+    let view = cluster.etcd.iter().filter(|_| !cluster.spec.has_external_etcd());
+    let members = view.flat_map(|view| &view.members).map(|it| &it.member);
     let managed = Vec::from_iter(
         state.control_planes(&cluster.id).filter_map(|node| state.member_of(node)).map(|it| &it.member.id),
     );

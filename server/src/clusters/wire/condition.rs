@@ -221,11 +221,29 @@ fn reported_condition(state: &State, cluster: &Cluster, since_ms: u64) -> Condit
     }
 }
 
+/// Returns a False `SnapshotRecent` condition if an adopted cluster has no snapshot, and is not about to get one.
+/// Unlike a new cluster, it already has data to lose.
+fn missing_first_snapshot(state: &State, cluster: &Cluster) -> Option<Condition> {
+    let snapshots = &cluster.snapshots;
+    if cluster.origin != Origin::Imported || cluster.spec.etcd_snapshots == Some(false) || !snapshots.kept.is_empty() {
+        return None;
+    }
+    if snapshots.failures > 0 {
+        let failed = Condition::new(False, "FirstFailed", format!("the first snapshot failed: {}", snapshots.problem));
+        return Some(Condition { since_ms: snapshots.requested_ms, ..failed });
+    }
+    let has_only_workers =
+        state.control_planes(&cluster.id).next().is_none() && state.nodes_of(&cluster.id).any(Node::has_joined);
+    has_only_workers.then(|| Condition::new(False, "NoControlPlane", "no control plane has an agent to take one"))
+}
+
 fn snapshot(state: &State, cluster: &Cluster, now_ms: u64) -> Condition {
+    if let Some(condition) = missing_first_snapshot(state, cluster) {
+        return condition;
+    }
     let Some(pending_since_ms) = state.snapshot_pending_since(cluster) else {
         return match cluster.spec.etcd_snapshots {
             Some(false) => Condition::new(NotApplicable, "Disabled", "switched off by etcdSnapshots: false"),
-            _ if cluster.spec.has_external_etcd() => Condition::new(NotApplicable, "ExternalEtcd", "etcd is external"),
             _ => Condition::new(NotApplicable, "NoControlPlane", "Muster manages no control plane"),
         };
     };
@@ -293,6 +311,22 @@ mod tests {
         assert_eq!(late, rendered(&state, NOW_MS + DAY_MS));
         let snapshot = late.iter().find(|it| it.r#type == "SnapshotRecent");
         assert_eq!(snapshot.map(|it| (it.status(), it.reason.as_str())), Some((Status::False, "Failing")));
+    }
+
+    #[test]
+    fn imported_cluster_whose_first_snapshot_fails_is_reported_at_once_unless_snapshots_are_off() {
+        let reason = |failures, etcd_snapshots| {
+            let mut state = mk_state();
+            let cluster = state.clusters.values_mut().next().unwrap();
+            (cluster.origin, cluster.snapshots.failures) = (Origin::Imported, failures);
+            cluster.spec.etcd_snapshots = etcd_snapshots;
+            cluster.spec.kubeadm.cluster = serde_json::json!({ "etcd": { "external": {} } });
+            snapshot(&state, state.clusters.values().next().unwrap(), NOW_MS).reason
+        };
+        assert_eq!(
+            [reason(0, None), reason(1, None), reason(1, Some(false))],
+            ["NewCluster", "FirstFailed", "Disabled"]
+        );
     }
 
     fn expiring(days: u64) -> Option<CertificateExpiry> {

@@ -1,5 +1,5 @@
-//! Observes a cluster's etcd: directly with a client certificate if Muster holds the etcd CA key,
-//! and otherwise through the agent of a control plane.
+//! Observes a cluster's etcd: directly with a client certificate if Muster holds the CA key of a
+//! stacked etcd, and otherwise through the agent of a control plane.
 
 use std::{
     sync::Arc,
@@ -42,8 +42,8 @@ pub(crate) enum Observed {
     Report(EtcdReport),
     /// No member responded. Contains the errors, each with its node name if known.
     Failed(Vec<(String, ConnectError)>),
-    /// Muster cannot query etcd, because etcd is external, or because Muster has neither the etcd
-    /// CA key nor an agent on a control plane.
+    /// Muster cannot query etcd, because it has neither the CA key of a stacked etcd nor an agent on a
+    /// control plane.
     NoAccess,
 }
 
@@ -61,27 +61,43 @@ impl<'a> Observer<'a> {
         Self { server, id, client: None, revision: 0 }
     }
 
-    /// Fetches the current member list. Returns an empty list if etcd is external.
+    /// Fetches the current member list, in which a member on a control plane has that node's name. Returns an empty
+    /// list for an external etcd that runs elsewhere, or that Muster has never reached.
     ///
     /// # Errors
     /// Returns an error if etcd is unreachable or has no quorum.
     pub(crate) async fn members_with_quorum(&mut self) -> Result<Vec<MemberReport>, LinkError> {
-        let is_external = |state: &State| state.clusters.get(self.id).is_some_and(|it| it.spec.has_external_etcd());
-        if self.server.store.read(is_external) {
+        let matters = |state: &State| {
+            state.clusters.get(self.id).is_none_or(|it| it.is_etcd_monitored() && state.is_etcd_on_control_planes(it))
+        };
+        if !self.server.store.read(matters) {
             return Ok(Vec::new());
         }
         match self.observe().await {
-            Observed::Report(report) if report.has_quorum => Ok(report.members),
+            Observed::Report(report) if report.has_quorum => {
+                Ok(report.members.into_iter().map(|it| MemberReport { name: self.node_name(&it), ..it }).collect())
+            }
             other => Err(LinkError::down(LinkCondition::Unreachable, format!("etcd: {}", other.problem()))),
         }
+    }
+
+    /// Returns the name of the control plane that runs `member`, or else the member's own name.
+    fn node_name(&self, member: &MemberReport) -> String {
+        let of_node = self.server.store.read(|state| {
+            state.host_of_member(state.clusters.get(self.id)?, &member.name, &member.peer_urls).map(Node::label)
+        });
+        of_node.unwrap_or_else(|| member.name.clone())
     }
 
     /// Fetches etcd's members and their status.
     pub(super) async fn observe(&mut self) -> Observed {
         let found = self.server.store.read(|state| {
-            let cluster = state.clusters.get(self.id).filter(|cluster| !cluster.spec.has_external_etcd())?;
+            // The simulator has members only on control planes.
+            let exists = |it: &&Cluster| !is_simulated(state, it) || state.is_etcd_on_control_planes(it);
+            let cluster = state.clusters.get(self.id).filter(exists)?;
+            let has_key = client_identity::has_etcd_key(cluster) && !cluster.spec.has_external_etcd();
             let simulated = is_simulated(state, cluster).then(|| self.server.simulator.etcd_report(state, cluster));
-            Some((simulated, seeds(state, cluster), client_identity::has_etcd_key(cluster)))
+            Some((simulated, seeds(state, cluster), has_key))
         });
         let (seeds, has_key) = match found {
             Some((Some(simulated), ..)) => return Observed::Report(simulated),
@@ -105,7 +121,7 @@ impl<'a> Observer<'a> {
         match own {
             Ok(mut report) => {
                 let has_answered = |seed: &&Destination| {
-                    report.members.iter().any(|it| it.name == seed.node_name && it.status.is_some())
+                    report.members.iter().any(|it| it.status.is_some() && self.node_name(it) == seed.node_name)
                 };
                 let responsive_agent = agents.find(has_answered).filter(|_| report.members.iter().any(is_missing));
                 if let Some(responsive_agent) = responsive_agent

@@ -39,20 +39,18 @@ pub(super) fn conditions(
 ) -> Conditions {
     let (has_quorum, rest) = match observed {
         Observed::Report(report) => {
+            let report = &named_after_nodes(state, cluster, report);
             let has_node = |member: &MemberReport| has_node(state, cluster, member, nodes);
             let all = [
                 (EtcdQuorum, quorum_condition(report)),
                 (EtcdWritable, alarms_condition(report)),
                 (EtcdMembersReady, members_condition(report, has_node)),
-                (
-                    EtcdSpaceAvailable,
-                    join_quota_condition(state, cluster, report, quotas)
-                        .unwrap_or_else(|| space_condition(report, quotas)),
-                ),
+                (EtcdSpaceAvailable, quota_condition(state, cluster, report, quotas)),
             ];
             return all.into();
         }
-        Observed::Failed(errors) => {
+        // An agent that cannot reach an external etcd is no evidence that a member is down.
+        Observed::Failed(errors) if !cluster.spec.has_external_etcd() => {
             let down: BTreeSet<_> =
                 errors.iter().filter(|(_, it)| it.evidence == Evidence::Down).map(|(node, _)| node).collect();
             let listed = cluster.etcd.iter().flat_map(|view| &view.members).filter(|it| it.is_voter()).count();
@@ -69,10 +67,12 @@ pub(super) fn conditions(
                 (lost.on_nodes(down), no_quorum())
             }
         }
-        Observed::NoAccess => {
-            let rest = match cluster.spec.has_external_etcd() {
-                true => Condition::new(NotApplicable, "ExternalEtcd", "etcd is external"),
-                false => Condition::new(NotApplicable, "NoAccess", observed.problem()),
+        Observed::Failed(_) | Observed::NoAccess => {
+            let rest = match observed {
+                Observed::Failed(_) if cluster.is_etcd_monitored() => {
+                    Condition::new(Unknown, "Unreachable", observed.problem())
+                }
+                _ => Condition::new(NotApplicable, "NoAccess", observed.problem()),
             };
             // An API server is ready only while it can read from etcd.
             let servers = cluster.condition(ApiServersReady);
@@ -108,15 +108,32 @@ fn label(member: &MemberReport) -> String {
     word(if member.name.is_empty() { &member.id } else { &member.name })
 }
 
-/// Checks whether an etcd member may belong to one of the cluster's Nodes. Returns `true` when in
+/// Returns `report` with each member that runs on a control plane named after that node. A condition names nodes, so
+/// that the maintenance which may repair one is not blocked by it.
+fn named_after_nodes(state: &State, cluster: &Cluster, report: &EtcdReport) -> EtcdReport {
+    let mut report = report.clone();
+    for member in &mut report.members {
+        if let Some(node) = state.host_of_member(cluster, &member.name, &member.peer_urls) {
+            member.name = node.label();
+        }
+    }
+    report
+}
+
+/// Checks whether an etcd member may belong to one of the cluster's Nodes, or needs none. Returns `true` when in
 /// doubt, for example if `nodes` is `None`.
 fn has_node(state: &State, cluster: &Cluster, member: &MemberReport, nodes: Option<&Nodes>) -> bool {
-    let Some(nodes) = nodes else { return true };
+    let Some(nodes) = nodes.filter(|_| !cluster.spec.has_external_etcd()) else { return true };
     let is_joining = state.control_planes(&cluster.id).any(|node| !node.has_joined() && node.label() == member.name);
-    // A member's name may differ from its Node's name, so any control plane Node without a member
+    // Without an agent, a member's name may differ from its Node's name, so any control plane Node without a member
     // could be its Node.
-    let members = || cluster.etcd.iter().flat_map(|view| &view.members);
-    let has_spare = nodes.iter().any(|(name, it)| it.is_control_plane && members().all(|it| it.member.name != *name));
+    let has_member = |name: &str| {
+        cluster.etcd.iter().flat_map(|view| &view.members).map(|watched| &watched.member).any(|it| {
+            it.name == name
+                || state.host_of_member(cluster, &it.name, &it.peer_urls).is_some_and(|it| it.label() == name)
+        })
+    };
+    let has_spare = nodes.iter().any(|(name, it)| it.is_control_plane && !has_member(name));
     is_joining || nodes.contains_key(&member.name) || has_spare
 }
 
@@ -185,6 +202,21 @@ fn quota_of(member: &MemberReport, quotas: &BTreeMap<String, u64>) -> Option<u64
         .map(|status| status.quota_bytes)
         .chain(quotas.get(&member.name).copied())
         .find(|bytes| *bytes > 0)
+}
+
+/// Returns the `EtcdSpaceAvailable` condition.
+fn quota_condition(state: &State, cluster: &Cluster, report: &EtcdReport, quotas: &BTreeMap<String, u64>) -> Condition {
+    if !cluster.spec.has_external_etcd() {
+        return join_quota_condition(state, cluster, report, quotas).unwrap_or_else(|| space_condition(report, quotas));
+    }
+    // No Pod shows the quota of an external etcd, and the default would be a false alarm for a larger one.
+    let is_assumed = report.members.iter().any(|it| it.status.is_some() && quota_of(it, quotas).is_none());
+    match space_condition(report, quotas) {
+        near if near.status == False && is_assumed => {
+            Condition::new(NotApplicable, "NoAccess", "etcd before 3.6 does not report its quota")
+        }
+        condition => condition,
+    }
 }
 
 /// Returns a False condition if a joining control plane would get a smaller quota than a member has,

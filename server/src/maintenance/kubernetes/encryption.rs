@@ -58,7 +58,7 @@ pub(super) async fn check_unused(server: &Server, cluster: &Cluster, removed: &[
         api_server_flags.iter().filter(|flag| flag.name == name).map(|flag| flag.value.as_str()).collect()
     };
     if cluster.spec.has_external_etcd() || values_of("etcd-servers-overrides").iter().any(|it| overrides(it, removed)) {
-        return unproven("Muster has no access to an external etcd. Keep it in the configuration".to_owned());
+        return unproven("Muster does not scan an external etcd. Keep it in the configuration".to_owned());
     }
     let prefix = directory(values_of("etcd-prefix").last().copied().unwrap_or("/registry"));
     let mut usage = Usage::new(removed);

@@ -192,7 +192,8 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<Problem> {
     if let Some(EtcdVerdict::TooOld(why)) = inputs.etcd_verdict(&last.version) {
         all.push(unsupported(why));
     }
-    let of_etcd = inspection.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd());
+    let is_elsewhere = inputs.cluster.spec.has_external_etcd() && inspection.etcd.is_empty();
+    let of_etcd = inspection.etcd_problem().filter(|_| !is_elsewhere);
     all.extend(of_etcd.map(|why| Problem::of(Kind::NodeUnavailable, why)));
     // Any worker can fail or be skipped at an intermediate version, so the last version counts.
     let version = &last.version;

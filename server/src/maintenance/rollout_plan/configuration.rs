@@ -80,7 +80,7 @@ pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<Step> {
         steps.push((text.to_owned(), once(Stage::Check) + once(Stage::Prepare)));
     }
     if let Some(names) = &planes {
-        if !inputs.request.options.no_snapshot && !inputs.cluster.spec.has_external_etcd() {
+        if !inputs.request.options.no_snapshot {
             steps.push(("take an etcd snapshot".to_owned(), once(Stage::Snapshot)));
         }
         let endpoint = &inputs.cluster.configuration.desired().settings.endpoint;

@@ -39,9 +39,11 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<Problem> {
     if cluster.spec.has_external_etcd() && !request.releases.is_empty() {
         all.push(Problem::of(
             Kind::NoRollback,
-            "etcd is external: it is neither upgraded nor checked, and no snapshot is taken",
+            "etcd is external: Muster neither upgrades it nor checks its version, and only etcdutl restores \
+             its snapshot",
         ));
-    } else if request.options.no_snapshot && !request.releases.is_empty() {
+    }
+    if request.options.no_snapshot && !request.releases.is_empty() {
         all.push(Problem::of(Kind::NoRollback, "no etcd snapshot is taken, so the upgrade cannot be rolled back"));
     }
     let never_run = request.releases.iter().filter_map(|it| KubernetesVersion::support_warning(&it.version));

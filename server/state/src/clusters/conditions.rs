@@ -72,10 +72,11 @@ impl State {
             let name = node.label();
             let is_observed = cluster.health.api_server_versions.contains_key(&name);
             let api_server = condition_for_node(cluster, ClusterCondition::ApiServersReady, &name, is_observed);
-            // The cluster's condition lists members by their own names, which may differ from their nodes'.
-            let own = self.member_of(node).map(|own| &own.member.name);
-            let member =
-                condition_for_node(cluster, ClusterCondition::EtcdMembersReady, own.unwrap_or(&name), own.is_some());
+            let has_member = self.member_of(node).is_some();
+            let member = match self.may_run_etcd(cluster, node) {
+                true => condition_for_node(cluster, ClusterCondition::EtcdMembersReady, &name, has_member),
+                false => Condition::new(NotApplicable, "ExternalEtcd", "etcd runs on other machines"),
+            };
             all.extend([
                 (NodeCondition::StaticPodsReady, static_pods_condition(node)),
                 (NodeCondition::ApiServerReady, api_server),

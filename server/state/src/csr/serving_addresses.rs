@@ -45,8 +45,13 @@ impl State {
                 holders.entry(address).or_default().insert(place.name.as_str());
             }
         }
-        // A control plane without an agent is known only as a member.
-        for member in cluster.etcd.iter().flat_map(|view| &view.members).map(|watched| &watched.member) {
+        // A control plane without an agent is known only as a member. An external member may run on any node.
+        let view = cluster.etcd.iter().filter(|_| !cluster.spec.has_external_etcd());
+        for member in view.flat_map(|view| &view.members).map(|watched| &watched.member) {
+            if self.host_of_member(cluster, &member.name, &member.peer_urls).is_some_and(|it| it.label() != member.name)
+            {
+                continue;
+            }
             for address in member.peer_urls.iter().filter_map(|url| Address::of_url(url)?.host().parse().ok()) {
                 holders.entry(address).or_default().extend(Some(member.name.as_str()).filter(|it| !it.is_empty()));
             }

@@ -70,7 +70,7 @@ impl State {
     pub fn batches_of_stage(&self, cluster: &Cluster, stage: Stage) -> u32 {
         let (step, needs) = (cluster.timed_step(stage), cluster.needs());
         let skips_snapshot = cluster.maintenance.running().is_some_and(|rollout| rollout.options.no_snapshot);
-        if stage == Stage::Snapshot && (skips_snapshot || cluster.spec.has_external_etcd()) {
+        if stage == Stage::Snapshot && skips_snapshot {
             return 0;
         }
         // The stages of a rotation may overlap, so each is measured against all nodes.

@@ -63,7 +63,7 @@ impl State {
     /// voter. The member need not be on one of Muster's nodes.
     fn unhealthy_etcd_member(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = self.member_of(node).map(|own| &own.member.id);
-        let view = cluster.etcd.as_ref()?;
+        let view = cluster.etcd.as_ref().filter(|_| self.is_etcd_on_control_planes(cluster))?;
         let hosts = || self.control_planes(&cluster.id).filter(|host| host.has_joined() || !host.has_stopped());
         let is_down = |it: &&WatchedMember| match view.is_current() {
             true => !it.counts_towards_quorum(),

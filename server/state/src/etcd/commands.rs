@@ -88,7 +88,9 @@ pub struct RemoveEtcdMember {
 impl RemoveEtcdMember {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let cluster = state.cluster(&self.cluster)?;
-        if !cluster.keys.contains_key("etcd/ca.key") {
+        if cluster.spec.has_external_etcd() {
+            return Err(Refusal::Etcd(msg::member_of_external_etcd()));
+        } else if !cluster.keys.contains_key("etcd/ca.key") {
             return Err(Refusal::Etcd(msg::no_etcd_ca_key()));
         }
         let Some(view) = cluster.etcd.as_ref() else {

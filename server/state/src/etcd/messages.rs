@@ -41,6 +41,7 @@ messages! {
          member back, or remove an unhealthy one first";
     etcd_join_waits(why) = "cannot join etcd yet: {why}";
     etcd_join_waits_for_node(node, why) = "cannot join etcd until {node} is back: {why}";
+    member_of_external_etcd() = "Muster does not change the members of an external etcd: use etcdctl member remove";
     former_member_being_removed(id) = "etcd member {id}, which was at this machine's address, is being removed";
     former_member_still_listed(member, name, id) =
         "etcd still lists {member} at this machine's address, but its data is gone; once you are sure that no other \

@@ -21,7 +21,8 @@ impl State {
         if let Some(blocker) = blocker.filter(|it| !matches!(it, Blocker::Joining(_))) {
             return Some(msg::etcd_join_waits(&blocker));
         }
-        let record = self.clusters.get(cluster)?;
+        // A join adds no member to an external etcd, which may already run on the machine.
+        let record = self.clusters.get(cluster).filter(|record| !record.spec.has_external_etcd())?;
         // A node that resumes a step may already be a member.
         if let Some(why) = record.why_learner_lacks_space().filter(|_| self.former_member(node).is_none()) {
             return Some(why);

@@ -37,7 +37,7 @@ impl State {
     pub(crate) fn possible_member(&self, cluster: &Cluster, node: &Node) -> Option<PossibleMember> {
         let has_data = cluster.initialised || cluster.is_paused_for(PauseReason::MayExist);
         let has_begun = node.attempt > 0 || node.reports_membership();
-        if !(has_data && has_begun && node.is_control_plane()) || cluster.spec.has_external_etcd() {
+        if !(has_data && has_begun && node.is_control_plane()) || !self.may_guard_member(cluster, node) {
             return None;
         }
         let adds_member = |kind: JobKind| kind.ends_join() && kind != JobKind::Adopt;
@@ -51,6 +51,12 @@ impl State {
             hardware: Facts { uuid, serial, product, macs, ..Facts::default() },
             joined_ms: join.map_or(0, |step| step.created_ms),
         })
+    }
+
+    /// Checks whether a member list can show if `node` has a member. It cannot for an external etcd that is never
+    /// listed, and the guard would then never end.
+    fn may_guard_member(&self, cluster: &Cluster, node: &Node) -> bool {
+        cluster.is_etcd_monitored() && self.may_run_etcd(cluster, node)
     }
 
     /// Returns why the machine of `node` is or may be an etcd member of any cluster, if it may.
@@ -76,7 +82,7 @@ impl State {
         }
         let own = self.clusters.get(&node.placement()?.cluster)?;
         let is_observed = own.etcd.as_ref().is_some_and(|view| view.is_current());
-        (own.initialised && !own.spec.has_external_etcd() && !is_observed)
+        (own.initialised && self.may_guard_member(own, node) && !is_observed)
             .then(|| msg::wipe_without_member_list(&own.spec.name))
     }
 

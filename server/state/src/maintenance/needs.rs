@@ -184,7 +184,7 @@ impl Cluster {
         }
     }
 
-    /// Checks whether all etcd members except those named in `but` responded, in a cluster
+    /// Checks whether all etcd members except those of the nodes in `but` responded, in a cluster
     /// inspection that started at or after `from_ms`.
     pub(crate) fn are_etcd_members_healthy(&self, from_ms: u64, but: &[String]) -> bool {
         let answer = |mut inspection: Inspection| {
@@ -192,7 +192,9 @@ impl Cluster {
             inspection.etcd.retain(|member| !but.contains(&member.name));
             (had_members && inspection.etcd.is_empty()) || inspection.etcd_problem().is_none()
         };
-        self.inspection_since(from_ms).is_some_and(|inspection| self.spec.has_external_etcd() || answer(inspection))
+        // An inspection lists the members of an external etcd only if control planes run them.
+        let is_elsewhere = |inspection: &Inspection| self.spec.has_external_etcd() && inspection.etcd.is_empty();
+        self.inspection_since(from_ms).is_some_and(|inspection| is_elsewhere(&inspection) || answer(inspection))
     }
 }
 
@@ -214,10 +216,6 @@ impl State {
         of_pool.filter(|node| node.is_left_behind(rollout)).fold(pool.max_failed, |left, _| left.saturating_sub(1))
     }
 
-    pub(crate) fn member_name(&self, node: &Node) -> String {
-        self.member_of(node).map_or_else(|| node.label(), |own| own.member.name.clone())
-    }
-
     /// Checks whether `node` is healthy again after its reboot.
     pub fn is_back(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let Some(cycle) = node.maintenance.cycle.as_ref().filter(|it| it.step == Step::Returning) else { return false };
@@ -228,7 +226,7 @@ impl State {
         let is_well = || {
             // A removal waits for this node, so this node must not wait for the member that is to be removed.
             let is_leaving = |it: &&Node| it.id != node.id && it.maintenance.removal.is_some();
-            let leaving = self.control_planes(&cluster.id).filter(is_leaving).map(|it| self.member_name(it));
+            let leaving = self.control_planes(&cluster.id).filter(is_leaving).map(Node::label);
             why_down(node).is_none() && cluster.are_etcd_members_healthy(cycle.step_ms, &Vec::from_iter(leaving))
         };
         // If the reboot has not restored the API, it must not hold up the repair of other nodes.

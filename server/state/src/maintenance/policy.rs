@@ -112,7 +112,7 @@ impl State {
         let awaits_etcd = || {
             node.is_control_plane()
                 && job != Some(JobKind::UpdateKubelet)
-                && !cluster.are_etcd_members_healthy(cycle.step_ms.max(trusted_from_ms), &[self.member_name(node)])
+                && !cluster.are_etcd_members_healthy(cycle.step_ms.max(trusted_from_ms), &[node.label()])
         };
         let progress = match cycle.step {
             Step::Draining if !self.may_evict(cluster, node, now_ms) => Progress::Pending,

@@ -57,7 +57,7 @@ impl State {
     /// Returns why the control plane `node` must not stop its etcd member for the reboot `request`.
     pub fn why_etcd_must_run(&self, cluster: &Cluster, node: &Node, request: &MaintenanceRequest) -> Option<Message> {
         let is_stopped = node.stopped_pods().iter().any(|pod| pod == "etcd");
-        if is_stopped || cluster.spec.has_external_etcd() || request.allows_quorum_loss {
+        if is_stopped || !self.may_run_etcd(cluster, node) || request.allows_quorum_loss {
             return None;
         }
         let members = cluster.etcd.as_ref().filter(|view| view.is_current()).map_or(&[][..], |view| &view.members);

@@ -57,7 +57,7 @@ pub(crate) fn had_kubelet(node: &Node) -> bool {
 fn detects_silent_kubelets(cluster: &Cluster) -> bool {
     let has_lost_etcd = cluster.etcd.as_ref().is_some_and(|view| view.problem.is_some());
     cluster.is_connected()
-        && (!has_lost_etcd || cluster.spec.has_external_etcd())
+        && !has_lost_etcd
         && cluster.condition(ControllerManagerReady).status != ConditionStatus::False
 }
 

@@ -73,9 +73,8 @@ impl State {
     /// Checks whether etcd must be asked before the power of the machine `name` is cut.
     pub fn may_hold_quorum(&self, cluster: &Cluster, name: &NodeName) -> bool {
         let node = self.node_named(&cluster.id, name);
-        node.is_some_and(|node| node.is_control_plane() && !node.steps.is_empty())
+        node.is_some_and(|node| node.is_control_plane() && !node.steps.is_empty() && self.may_run_etcd(cluster, node))
             && cluster.initialised
-            && !cluster.spec.has_external_etcd()
             && self.sign_of_life(cluster, name).is_some()
     }
 

@@ -62,6 +62,19 @@ pub struct RestoreMachine {
     pub facts_revision: u64,
 }
 
+impl Cluster {
+    /// Checks that Muster can restore the cluster's etcd.
+    ///
+    /// # Errors
+    /// Fails if etcd is external. The refusal says what is possible instead.
+    pub fn check_etcd_is_restorable(&self) -> Result<(), Refusal> {
+        match self.spec.has_external_etcd() {
+            true => Err(Refusal::Etcd(msg::restore_of_external_etcd(&self.spec.name))),
+            false => Ok(()),
+        }
+    }
+}
+
 impl RestoreCluster {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         self.check_keys(state)?;
@@ -120,6 +133,10 @@ impl RestoreCluster {
         restore.powered_off.extend(forgotten.map(|(id, _)| id.clone()));
         restore.powered_off.retain(|id| next.removed_nodes.contains_key(id));
         restore.powered_off_names.extend(unreachable);
+        // The confirmation covers a node's member, which has no node from now on, and may have another name.
+        let members = gone.iter().filter_map(|node| state.member_of(node));
+        let names = members.filter_map(|it| NodeName::parse(&it.member.name).ok());
+        restore.powered_off_names.extend(names.filter(|name| state.node_named(&cluster.id, name).is_none()));
         let forgotten = restore.stopping.iter().filter(|id| !next.nodes.contains_key(id));
         restore.powered_off.extend(forgotten.cloned().collect::<Vec<NodeId>>());
         restore.stopping.retain(|id| next.nodes.contains_key(id));
@@ -139,9 +156,7 @@ impl RestoreCluster {
     }
 
     fn check_snapshot<'a>(&self, state: &State, cluster: &'a Cluster) -> Result<&'a Snapshot, Refusal> {
-        if cluster.spec.has_external_etcd() {
-            return Err(Refusal::Etcd(msg::restore_of_external_etcd()));
-        }
+        cluster.check_etcd_is_restorable()?;
         let snapshot = cluster.snapshots.kept.iter().find(|snapshot| snapshot.number == self.snapshot);
         let snapshot = snapshot.filter(|snapshot| state.holders(snapshot).next().is_some());
         let snapshot = snapshot.ok_or_else(|| Refusal::not_found("snapshot", self.snapshot))?;
@@ -340,7 +355,9 @@ impl State {
         let released = restore.iter().filter(|it| it.stage == RestoreStage::Aborted).flat_map(|it| &it.powered_off);
         let removed = restore.iter().flat_map(|it| &it.stopping).chain(released);
         let removed = removed.filter_map(|id| self.removed_nodes.get(id)).filter(|it| !it.superseded);
-        let members = cluster.etcd.iter().flat_map(|view| &view.members).map(|it| &it.member.name);
+        let managed: Vec<_> = self.old_control_planes(cluster).filter_map(|node| self.member_of(node)).collect();
+        let members = cluster.etcd.iter().flat_map(|view| &view.members).filter(|it| !managed.contains(it));
+        let members = members.map(|it| &it.member.name);
         let unmanaged = members.chain(removed.map(|it| &it.label)).filter_map(|name| NodeName::parse(name).ok());
         let is_confirmed =
             |name: &NodeName| restore.is_some_and(|it| it.is_running() && it.powered_off_names.contains(name));

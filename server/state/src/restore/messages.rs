@@ -3,7 +3,10 @@
 use crate::message::messages;
 
 messages! {
-    restore_of_external_etcd() = "the cluster's etcd is external: restore it with etcd's own tools";
+    restore_of_external_etcd(name) =
+        "Muster cannot restore an external etcd: run `muster cluster snapshot export {name} FILE`, and restore its \
+         etcd.db on each member with etcdutl. A healthy etcd on the control planes can be handed over to Muster with \
+         `muster cluster convert {name}`";
     snapshot_has_other_endpoint(number, endpoint) =
         "snapshot {number} was taken while the cluster's endpoint was {endpoint}, which the nodes no longer use: \
          choose a snapshot from after the endpoint changed";

@@ -20,7 +20,7 @@ spec:
     cluster:
       etcd:
         external:
-          endpoints: ["https://192.0.2.1:2379"]
+          endpoints: ["https://192.0.2.1:12379", "https://192.0.2.1:22379", "https://192.0.2.1:32379"]
           caFile: /etc/etcd-client/ca.crt
           certFile: /etc/etcd-client/client.crt
           keyFile: /etc/etcd-client/client.key

@@ -61,10 +61,7 @@ async fn etcd_list_fails_with_an_explanation_if_no_members_have_been_observed() 
     let result = run("etcd list prod", unobserved).await;
     assert_eq!(result.failure().exit, Exit::Conflict);
     let message = result.failure().message.clone();
-    assert_eq!(
-        message,
-        "no etcd status for cluster prod: its members have not been observed yet, or its etcd is external"
-    );
+    assert_eq!(message, "no etcd status for cluster prod: its members have not been observed yet");
 }
 
 #[tokio::test]

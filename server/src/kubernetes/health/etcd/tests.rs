@@ -128,6 +128,39 @@ fn quorum_is_inferred_from_api_servers_when_muster_cannot_access_etcd() {
             cluster.spec.kubeadm.cluster = serde_json::json!({ "etcd": { "external": {} } });
             cluster.health.conditions.insert(ApiServersReady, Condition::new(status, "", message));
         });
-        assert!(all[0] == expected && all[1..] == ["NotApplicable ExternalEtcd"; 3], "{all:?}");
+        assert!(all[0] == expected && all[1..] == ["NotApplicable NoAccess"; 3], "{all:?}");
     }
+}
+
+#[test]
+fn external_etcd_has_conditions_once_an_agent_has_reached_it() {
+    let external = |cluster: &mut Cluster| {
+        cluster.spec.kubeadm.cluster = serde_json::json!({ "etcd": { "external": {} } });
+    };
+    assert_eq!(evaluate(&mk_report(|it| it.members[2].status = None), external)[2], "False MemberDown cp3");
+    let space = |quota_bytes| {
+        let report = mk_report(|it| {
+            it.members.truncate(1);
+            (status(it, 0).db_bytes, status(it, 0).quota_bytes) = (3 << 30, quota_bytes);
+        });
+        evaluate(&report, external).remove(3)
+    };
+    assert_eq!([0, 3 << 30, 8 << 30].map(space), ["NotApplicable NoAccess", "False NearQuota cp1", "True BelowQuota"]);
+    let down = |name: &str| (name.to_owned(), ConnectError { evidence: Evidence::Down, message: String::new() });
+    let failed = evaluate(&Observed::Failed(["cp1", "cp2", "cp3"].map(down).into()), external);
+    assert!(failed[0] == "Unknown APIUnavailable" && failed[1..] == ["NotApplicable NoAccess"; 3], "{failed:?}");
+}
+
+#[test]
+fn condition_names_the_node_of_a_member_that_has_another_name() {
+    let (mut state, cluster) = mk_cluster();
+    for node in state.nodes.values_mut().filter(|node| node.label() == "cp3") {
+        node.facts.addresses = vec!["192.0.2.213".to_owned()];
+    }
+    let report = mk_report(|it| {
+        let peer_urls = vec!["https://192.0.2.213:2380".to_owned()];
+        it.members[2] = MemberReport { name: "etcd3".into(), peer_urls, ..MemberReport::default() };
+    });
+    let all = conditions(&state, &cluster, &report, &BTreeMap::new(), None);
+    assert_eq!(summary(&all[&EtcdMembersReady]), "False MemberDown cp3");
 }
