@@ -5,6 +5,7 @@
 pub(crate) mod boot;
 pub mod clock;
 pub(crate) mod commands;
+pub(crate) mod confinement;
 pub(crate) mod content;
 mod disk;
 pub(crate) mod machine;

@@ -24,6 +24,7 @@ mod removal;
 mod reset;
 mod restore;
 pub(crate) mod self_update;
+pub(crate) mod snapshot_copy;
 pub(crate) mod update;
 pub(crate) mod virtual_ip;
 
@@ -77,7 +78,7 @@ pub struct Job {
 
 impl Job {
     /// Returns the failure of a job whose kind needs another type of argument.
-    fn wrong_argument(&self) -> Failure {
+    pub(crate) fn wrong_argument(&self) -> Failure {
         let (kind, found) = (self.kind, <&str>::from(&self.argument));
         let message = format!("the server sent the wrong type of argument for {kind}: {found}");
         Failure::untouched(Cause::PayloadUnreadable, message)

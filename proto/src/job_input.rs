@@ -16,6 +16,7 @@ use muster_model::{
     },
     release::repository::{PackageRepository, SigningKey},
     restore::{RestoreTarget, SnapshotJob},
+    snapshot_copy::{CopyJob, CopyPurpose},
     virtual_ip::Requirement,
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -42,6 +43,7 @@ pub fn encode_argument(argument: JobArgument) -> Option<Argument> {
         JobArgument::Renewal(it) => Argument::Renewal(Wire::into_wire(it)),
         JobArgument::VirtualIp(it) => Argument::VirtualIp(Wire::into_wire(*it)),
         JobArgument::OsInstall(it) => Argument::OsInstall(Wire::into_wire(*it)),
+        JobArgument::SnapshotCopy(it) => Argument::SnapshotCopy(Wire::into_wire(*it)),
     })
 }
 
@@ -64,6 +66,7 @@ pub fn decode_argument(kind: JobKind, argument: Option<Argument>) -> Result<JobA
         Argument::Renewal(it) => JobArgument::Renewal(RenewalSettings::from_wire(it)?),
         Argument::VirtualIp(it) => JobArgument::VirtualIp(Box::new(Requirement::from_wire(it)?)),
         Argument::OsInstall(it) => JobArgument::OsInstall(Box::new(OsInstall::from_wire(it)?)),
+        Argument::SnapshotCopy(it) => JobArgument::SnapshotCopy(Box::new(CopyJob::from_wire(it)?)),
     })
 }
 
@@ -121,7 +124,7 @@ macro_rules! values {
 values!(bool => bool, |it| it, Ok);
 values!(u64 => u64, |it| it, Ok);
 values!(String => String, |it| it, Ok);
-values!(Addon, DiskPick, IpAddr, KeyAlgorithm, OsUpdates, SoftwareSource => String, |it| it.to_string(), |text| parse(&text));
+values!(Addon, CopyPurpose, DiskPick, IpAddr, KeyAlgorithm, OsUpdates, SoftwareSource => String, |it| it.to_string(), |text| parse(&text));
 // Protobuf cannot require a field that holds a message.
 values!(DiskSelector => Option<v1::DiskSelector>, |it| Wire::into_wire(Some(it)), required);
 values!(NamedFile => Option<v1::NamedFile>, |it| Wire::into_wire(Some(it)), required);
@@ -146,6 +149,7 @@ macro_rules! messages {
 }
 
 messages! {
+    CopyJob => CopyJob { snapshot, bytes, purpose, open_ms, update }
     DiskSelector => DiskSelector { min_size, max_size, model, serial, pick }
     Key => EncryptionKey { resource, provider, name, except }
     NamedFile => NamedFile { name, url, sha256, size, architecture, control_planes_only, compressed_sha256, compressed_size }

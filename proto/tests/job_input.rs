@@ -61,6 +61,7 @@ fn arguments(number: u64) -> Vec<(JobKind, JobArgument)> {
         (JobKind::CheckVirtualIp, JobArgument::VirtualIp(Box::new(requirement))),
         (JobKind::InstallOs, JobArgument::OsInstall(Box::new(install))),
         (JobKind::InstallOs, JobArgument::OsInstall(Box::default())),
+        (JobKind::RunSnapshotCopy, JobArgument::SnapshotCopy(Box::default())),
         (JobKind::Reboot, reboot(None)),
         (JobKind::Reboot, reboot(Some(UndrainedReboot::KeepQuorum))),
         (JobKind::Reboot, reboot(Some(UndrainedReboot::Force))),

@@ -56,7 +56,8 @@ impl Kubeadm {
                 let kept_static_pods = pods_before.is_some() && pods_before == control_plane_processes(host);
                 JobResult::Succeeded(Observations { kept_static_pods, ..seen })
             }
-            JobResult::Failed(failure) if !kind.is_read_only() => {
+            // The logs of the machine's components do not explain the failure of a copy.
+            JobResult::Failed(failure) if !kind.is_read_only() && kind != JobKind::RunSnapshotCopy => {
                 JobResult::Failed(Box::pin(self.explain(failure)).await)
             }
             other => other,
@@ -92,6 +93,7 @@ impl Kubeadm {
             JobKind::TakeSnapshot => {
                 etcd_backup::take(etcd_backup::Source::Host(self.host.as_ref()), &job, reporter).await
             }
+            JobKind::RunSnapshotCopy => Box::pin(self.run_snapshot_copy(&job, reporter)).await,
             JobKind::Adopt => Box::pin(self.adopt(&job, reporter)).await,
             JobKind::PrepareRestore | JobKind::StopControlPlane | JobKind::Restore => {
                 self.restore(&job, reporter).await
@@ -150,6 +152,7 @@ impl Kubeadm {
             tracing::error!(%error, "the kubelet's certificate is not a symlink, so the kubelet cannot renew it");
         }
         update::take_over(self.host.as_ref()).await;
+        Box::pin(self.remove_snapshot_copy()).await;
         self.drift.allow_rendering();
     }
 }

@@ -21,6 +21,7 @@ mod certificates;
 mod configuration;
 mod maintenance;
 mod restore;
+mod snapshot_copy;
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -203,6 +204,9 @@ impl SimulatedMachine for Simulator {
         if job.kind == JobKind::TakeSnapshot {
             let version = self.api_server_version().unwrap_or_else(|| job.kubernetes_version.clone());
             return etcd_backup::take(etcd_backup::Source::Simulated(&version), &job, reporter).await;
+        }
+        if job.kind == JobKind::RunSnapshotCopy {
+            return Box::pin(self.run_snapshot_copy(&job, reporter)).await;
         }
         if job.mode == Mode::GiveUp {
             let interrupted = Failure::untouched(Cause::Interrupted, "simulated: interrupted and reset");

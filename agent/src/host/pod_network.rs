@@ -49,7 +49,11 @@ pub(super) fn send(pid: i32, request: &PodRequest) -> io::Result<()> {
 
 /// Runs `open` in the network namespace of the process `pid`. A socket stays in the namespace in which it was created.
 fn in_network_of<T: Send>(pid: i32, open: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
-    let namespace = File::open(format!("/proc/{pid}/ns/net"))?;
+    in_network(&File::open(format!("/proc/{pid}/ns/net"))?, open)
+}
+
+/// Runs `open` in the network namespace `namespace`.
+pub(super) fn in_network<T: Send>(namespace: &File, open: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
     let enter = || {
         move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
         open()

@@ -38,6 +38,8 @@ use crate::jobs::{Job, JobReporter, done, etcd_backup, failed, write_failure};
 use crate::preflight::JoinProgress;
 use crate::report::{Failure, JobResult, Observations, Progress, Tristate};
 
+pub(super) use etcdutl::containerd_name;
+
 /// The directory with one subdirectory for each restore. Only root can read it.
 const ROOT: &str = "/var/lib/muster-restore";
 /// The name prefix of a staging directory. It is inside etcd's data directory, because that may be

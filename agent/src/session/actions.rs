@@ -138,7 +138,10 @@ impl Session {
             stop,
         };
         let (executor, reporter) = (self.agent.executor.clone(), JobReporter::new(key, self.job_events.0.clone()));
-        let has_snapshot = matches!(kind, JobKind::TakeSnapshot | JobKind::PrepareRestore | JobKind::Restore);
+        let has_snapshot = matches!(
+            kind,
+            JobKind::TakeSnapshot | JobKind::PrepareRestore | JobKind::Restore | JobKind::RunSnapshotCopy
+        );
         let reporter = reporter.with_upload(has_snapshot.then(|| self.upload()).flatten());
         let needs_signer = job.payload.needs_kubelet_certificate || kind == JobKind::ReissueKubeletCertificate;
         let signer = needs_signer.then(|| self.upload()).flatten();

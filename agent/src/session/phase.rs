@@ -132,8 +132,10 @@ impl Decider {
         // A restore may wait 10 minutes for its control plane, and would delay the one that replaces it.
         // An install is withdrawn when its consent or the pool's settings no longer apply.
         // An upgrade of the agent would delay the restore or removal that withdrew it, and then start its trial.
+        // The copy of a snapshot is withdrawn when the machine gets any other job.
         if let Some(ActiveJob::Running { key, kind }) = &self.busy
-            && (matches!(kind, JobKind::Restore | JobKind::UpgradeAgent) || kind.is_install())
+            && (matches!(kind, JobKind::Restore | JobKind::UpgradeAgent | JobKind::RunSnapshotCopy)
+                || kind.is_install())
             && instruction.step(key).is_none()
         {
             actions.push(Action::Cancel(key.clone()));

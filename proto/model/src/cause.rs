@@ -100,6 +100,8 @@ pub enum Cause {
     FilesNotWritten,
     /// The Node did not become Ready before the timeout.
     NotReady,
+    /// An etcd snapshot is damaged, or the etcd or the API server of its copy rejects its data or settings.
+    CopyFailed,
     /// An unclassified failure. The message contains kubeadm's last error.
     Unknown,
 }

@@ -9,6 +9,7 @@ use crate::{
     install::OsInstall,
     maintenance::upgrade::Target,
     restore::{RestoreTarget, SnapshotJob},
+    snapshot_copy::CopyJob,
     virtual_ip::Requirement,
 };
 
@@ -126,6 +127,9 @@ pub enum JobKind {
     UpgradeAgent,
     /// Compacts etcd, defragments the local member, and clears the `NOSPACE` alarm once all members have room.
     DefragmentEtcd,
+    /// Starts etcd and an API server on a stored etcd snapshot, isolated from the live cluster. Any other job on the
+    /// machine ends it.
+    RunSnapshotCopy,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -162,6 +166,8 @@ pub enum JobArgument {
     },
     /// What a removal's job does about etcd. Without it, the job leaves the member to the leader.
     Removal(RemovalMode),
+    /// The etcd snapshot to run a copy of, and the purpose.
+    SnapshotCopy(Box<CopyJob>),
 }
 
 impl JobArgument {
@@ -233,6 +239,9 @@ pub enum Effect {
     /// The local etcd member was defragmented.
     #[strum(serialize = "the etcd member serves reads, and reports little free space in its database")]
     EtcdDatabase,
+    /// A copy of an etcd snapshot has run.
+    #[strum(serialize = "an API server on the snapshot has answered")]
+    SnapshotCopy,
 }
 
 /// The category of a job: a join step, cluster-wide work, or work that a user requests on one node.
@@ -288,6 +297,7 @@ impl JobKind {
             Self::PreparePatch | Self::Patch => Effect::Packages,
             Self::UpgradeAgent => Effect::AgentVersion,
             Self::DefragmentEtcd => Effect::EtcdDatabase,
+            Self::RunSnapshotCopy => Effect::SnapshotCopy,
             _ => return None,
         })
     }
@@ -306,6 +316,8 @@ impl JobKind {
             Self::TakeSnapshot => (JobScope::Cluster, 50),
             // The compaction and the defragmentation may take 10 minutes each.
             Self::DefragmentEtcd => (JobScope::Cluster, 30),
+            // Each purpose has a shorter limit: see `CopyJob::limit`.
+            Self::RunSnapshotCopy => (JobScope::Cluster, 5 * 60),
             // The download does not resume, and a user can cancel the restore.
             Self::PrepareRestore => (JobScope::Cluster, 6 * 60),
             Self::StopControlPlane | Self::RestartKubelet | Self::DiscardRestore => (JobScope::Cluster, 10),

@@ -61,6 +61,7 @@ pub mod restore;
 pub mod schema;
 pub mod selector;
 mod shared_list;
+pub mod snapshot_copy;
 pub mod unit_log;
 pub mod virtual_ip;
 

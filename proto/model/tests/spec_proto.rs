@@ -132,6 +132,7 @@ fn input_proto_matches_the_job_inputs() {
         requirements::Requirements,
         restore::RestoreTarget,
         restore::SnapshotJob,
+        muster_model::snapshot_copy::CopyJob,
         upgrade::Target,
         virtual_ip::Instance,
     )>();

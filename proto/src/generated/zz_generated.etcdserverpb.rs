@@ -107,6 +107,9 @@ pub struct StatusResponse {
     /// Active alarms and other errors.
     #[prost(string, repeated, tag = "8")]
     pub errors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The part of dbSize that holds data.
+    #[prost(int64, tag = "9")]
+    pub db_size_in_use: i64,
     /// The quota in bytes. etcd 3.5 does not send it.
     #[prost(int64, tag = "12")]
     pub db_size_quota: i64,

@@ -2042,6 +2042,9 @@ pub struct RolloutPlan {
     /// The number of maintenance windows that the rollout needs. 0 if none applies to it.
     #[prost(uint32, tag = "13")]
     pub maintenance_windows: u32,
+    /// The versions to install, with the files and digests that the rollout pins.
+    #[prost(message, repeated, tag = "14")]
+    pub releases: ::prost::alloc::vec::Vec<UpgradeRelease>,
 }
 /// Nested message and enum types in `RolloutPlan`.
 pub mod rollout_plan {
@@ -4556,6 +4559,8 @@ pub mod maintain_nodes_request {
         PatchSecurity = 8,
         /// Like Patch, but only for containerd and runc of the node's bundle.
         PatchRuntime = 9,
+        /// Compact etcd, and defragment the members of these control planes one at a time.
+        Defragment = 10,
     }
     impl Action {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -4574,6 +4579,7 @@ pub mod maintain_nodes_request {
                 Self::Patch => "Patch",
                 Self::PatchSecurity => "PatchSecurity",
                 Self::PatchRuntime => "PatchRuntime",
+                Self::Defragment => "Defragment",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -4589,6 +4595,7 @@ pub mod maintain_nodes_request {
                 "Patch" => Some(Self::Patch),
                 "PatchSecurity" => Some(Self::PatchSecurity),
                 "PatchRuntime" => Some(Self::PatchRuntime),
+                "Defragment" => Some(Self::Defragment),
                 _ => None,
             }
         }

@@ -17431,6 +17431,7 @@ impl serde::Serialize for maintain_nodes_request::Action {
             Self::Patch => "Patch",
             Self::PatchSecurity => "PatchSecurity",
             Self::PatchRuntime => "PatchRuntime",
+            Self::Defragment => "Defragment",
         };
         serializer.serialize_str(variant)
     }
@@ -17452,6 +17453,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
             "Patch",
             "PatchSecurity",
             "PatchRuntime",
+            "Defragment",
         ];
 
         struct GeneratedVisitor;
@@ -17502,6 +17504,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
                     "Patch" => Ok(maintain_nodes_request::Action::Patch),
                     "PatchSecurity" => Ok(maintain_nodes_request::Action::PatchSecurity),
                     "PatchRuntime" => Ok(maintain_nodes_request::Action::PatchRuntime),
+                    "Defragment" => Ok(maintain_nodes_request::Action::Defragment),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -25877,6 +25880,9 @@ impl serde::Serialize for RolloutPlan {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutPlan", len)?;
         if true {
             struct_ser.serialize_field("from", &self.from)?;
@@ -25917,6 +25923,9 @@ impl serde::Serialize for RolloutPlan {
         if true {
             struct_ser.serialize_field("maintenanceWindows", &self.maintenance_windows)?;
         }
+        if true {
+            struct_ser.serialize_field("releases", &self.releases)?;
+        }
         struct_ser.end()
     }
 }
@@ -25942,6 +25951,7 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
             "guess",
             "maintenance_windows",
             "maintenanceWindows",
+            "releases",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -25959,6 +25969,7 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
             Unchanged,
             Guess,
             MaintenanceWindows,
+            Releases,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -25993,6 +26004,7 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
                             "unchanged" => Ok(GeneratedField::Unchanged),
                             "guess" => Ok(GeneratedField::Guess),
                             "maintenanceWindows" | "maintenance_windows" => Ok(GeneratedField::MaintenanceWindows),
+                            "releases" => Ok(GeneratedField::Releases),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -26025,6 +26037,7 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
                 let mut unchanged__ = None;
                 let mut guess__ = None;
                 let mut maintenance_windows__ = None;
+                let mut releases__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::From => {
@@ -26113,6 +26126,12 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::Releases => {
+                            if releases__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("releases"));
+                            }
+                            releases__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RolloutPlan {
@@ -26129,6 +26148,7 @@ impl<'de> serde::Deserialize<'de> for RolloutPlan {
                     unchanged: unchanged__.unwrap_or_default(),
                     guess: guess__.unwrap_or_default(),
                     maintenance_windows: maintenance_windows__.unwrap_or_default(),
+                    releases: releases__.unwrap_or_default(),
                 })
             }
         }

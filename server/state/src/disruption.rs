@@ -137,7 +137,7 @@ impl Disruption {
             // The kubelet that it restarts does not work.
             K::ReissueKubeletCertificate => None,
             K::PrepareRestore | K::DiscardRestore | K::InstallSoftware | K::ImportImages | K::PrepareHost => None,
-            K::PreparePatch => None,
+            K::PreparePatch | K::RunSnapshotCopy => None,
             K::Init | K::JoinPrepare | K::JoinEtcd | K::JoinFinish | K::JoinWhole | K::JoinWorker => None,
             K::WaitReady | K::Reset | K::Adopt | K::Restore => None,
         }

@@ -136,6 +136,7 @@ fn encoding_of_stored_job_arguments_matches_golden_file() {
         JobArgument::Snapshot(Default::default()),
         JobArgument::VirtualIp(Box::new(Requirement { address, macs, endpoint: "api:6443".into() })),
         JobArgument::OsInstall(Box::default()),
+        JobArgument::SnapshotCopy(Box::default()),
         JobArgument::Reboot { boot_id: "boot-1".into(), undrained: Some(UndrainedReboot::KeepQuorum) },
         JobArgument::Removal(RemovalMode::RemoveMember),
     ];

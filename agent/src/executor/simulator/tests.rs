@@ -46,8 +46,10 @@ fn logged(dir: &Path) -> String {
 #[tokio::test]
 async fn every_job_kind_succeeds_and_logs_one_line() {
     // Snapshots need a server, so the scenario tests cover them.
-    for kind in
-        JobKind::ALL.iter().copied().filter(|kind| !matches!(kind, JobKind::TakeSnapshot | JobKind::PrepareRestore))
+    for kind in JobKind::ALL
+        .iter()
+        .copied()
+        .filter(|kind| !matches!(kind, JobKind::TakeSnapshot | JobKind::PrepareRestore | JobKind::RunSnapshotCopy))
     {
         let dir = tempfile::tempdir().unwrap();
         let (outcome, progress) = play(Options::default(), mk_job(dir.path(), 1, "step", kind, Mode::Fresh)).await;

@@ -208,7 +208,7 @@ const fn default_hint(cause: Cause) -> &'static str {
             "check that this disk has free space and is writable (`df -h`, `df -i`, `mount`)"
         }
         Cause::NotReady => "check `kubectl describe node` and the network plugin's Pod on this node",
-        Cause::TimedOut | Cause::Interrupted | Cause::ResetFailed | Cause::Unknown => {
+        Cause::TimedOut | Cause::Interrupted | Cause::ResetFailed | Cause::CopyFailed | Cause::Unknown => {
             "read `muster logs NODE`, and run `muster-agent preflight` on the machine"
         }
     }

@@ -40,7 +40,7 @@ fn restore_flags(target: &RestoreTarget, name: &str, member: &Member<'_>, last_r
 
 /// Returns the name among containerd's `stored` names of the image that the kubelet calls `image`.
 /// containerd adds the default registry to a short name, and drops a tag that precedes a digest.
-pub(super) fn containerd_name(image: &str, stored: &[String]) -> String {
+pub(crate) fn containerd_name(image: &str, stored: &[String]) -> String {
     let by_digest = image.split_once('@').map(|(_, digest)| format!("{}@{digest}", name_and_tag(image).0));
     let name = by_digest.unwrap_or_else(|| image.to_owned());
     let longer = stored.iter().find(|it| it.ends_with(&format!("/{name}")));

@@ -82,6 +82,7 @@ mod tests {
             since_ms: 1_000,
             problem: Some(EtcdProblem { message: "refused".into(), since_ms: 2_000 }),
             removals: vec![EtcdRemoval { member: "f".into(), by_user: false, since_ms: 3_000 }],
+            ..EtcdView::default()
         };
         let rendered = render(&view);
         let [one, two] = &rendered.members[..] else { panic!("{rendered:?}") };

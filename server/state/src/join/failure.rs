@@ -60,6 +60,7 @@ fn rule_of(cause: Cause) -> Rule {
         | Cause::TimedOut
         | Cause::Interrupted
         | Cause::ResetFailed
+        | Cause::CopyFailed
         | Cause::PayloadUnreadable
         | Cause::FilesNotWritten
         | Cause::NotReady
