@@ -149,7 +149,7 @@ macro_rules! messages {
 }
 
 messages! {
-    CopyJob => CopyJob { snapshot, bytes, purpose, open_ms, update }
+    CopyJob => CopyJob { snapshot, bytes, purpose, open_ms }
     DiskSelector => DiskSelector { min_size, max_size, model, serial, pick }
     Key => EncryptionKey { resource, provider, name, except }
     NamedFile => NamedFile { name, url, sha256, size, architecture, control_planes_only, compressed_sha256, compressed_size }

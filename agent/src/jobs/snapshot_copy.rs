@@ -152,8 +152,6 @@ impl SnapshotCopy<'_> {
             CopyPurpose::Drill => Box::pin(self.drill()).await,
 
             CopyPurpose::Open => Box::pin(self.drill()).await,
-
-            CopyPurpose::Trial => Box::pin(self.drill()).await,
         }
     }
 

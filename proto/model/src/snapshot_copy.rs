@@ -5,8 +5,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString};
 
-use crate::maintenance::upgrade::Target;
-
 /// The longest time for which a copy stays open, in milliseconds.
 pub const OPEN_MS_MAX: u64 = 4 * 3_600_000;
 /// Separates what a drill has checked from what it could not check, in its summary.
@@ -22,8 +20,6 @@ pub enum CopyPurpose {
     Drill,
     /// An administrator reads the snapshot's objects.
     Open,
-    /// A rollout tries the new API server before its first restart.
-    Trial,
 }
 
 /// The argument of the job `run-snapshot-copy`.
@@ -38,9 +34,6 @@ pub struct CopyJob {
     pub purpose: CopyPurpose,
     /// For `open`, how long the copy stays open, in milliseconds.
     pub open_ms: u64,
-    /// For `trial`, the version and the configuration to try.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub update: Option<Target>,
 }
 
 impl CopyJob {
@@ -56,7 +49,6 @@ impl CopyJob {
         std::time::Duration::from_millis(match self.purpose {
             CopyPurpose::Drill => 50 * 60_000,
             CopyPurpose::Open => 50 * 60_000 + self.open_ms.min(OPEN_MS_MAX),
-            CopyPurpose::Trial => 10 * 60_000,
         })
     }
 }

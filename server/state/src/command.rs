@@ -127,6 +127,7 @@ pub use crate::servers::commands::RemoveServer;
 pub use crate::servers::commands::record_server::RecordServer;
 pub use crate::servers::commands::request_server::RequestServer;
 pub use crate::servers::commands::request_server::ServerRequested;
+pub use crate::snapshot_copy::commands::StartDrill;
 pub use crate::users::commands::AddUser;
 pub use crate::users::commands::ReleaseClusterCertificate;
 pub use crate::users::commands::RenewUser;
@@ -432,4 +433,5 @@ commands! {
     RequestPower: Spares, GrantsUnlisted -> (),
     AdvancePower: Spares, NoGrant -> (),
     RotateClusterCa: Spares, NoGrant -> (),
+    StartDrill: Spares, NoGrant -> (),
 }

@@ -53,11 +53,17 @@ impl State {
     /// Returns the cluster and the number of the snapshot that `node` may download.
     ///
     /// # Errors
-    /// Fails unless the node is unlocked, is the target of its cluster's running restore, and has an
-    /// open job that needs the snapshot.
+    /// Fails unless the node is unlocked and has an open job that needs the snapshot: as the target of
+    /// its cluster's running restore, or as a control plane that runs a copy.
     pub fn snapshot_to_restore(&self, node: &NodeId) -> Result<(&ClusterId, u64), Refusal> {
         let node = self.node(node)?;
         node.check_unlocked()?;
+        if let Some(((_, copy), place)) = node.copy_job().zip(node.placement())
+            && node.has_verified_key()
+            && node.is_control_plane()
+        {
+            return Ok((&place.cluster, copy.snapshot));
+        }
         let needs_snapshot =
             |job: &Job| matches!(job.kind, JobKind::PrepareRestore | JobKind::Restore) && job.is_open();
         let has_job = node.has_verified_key() && node.steps.iter().chain(&node.jobs).any(needs_snapshot);
@@ -148,6 +154,10 @@ impl State {
             return Err("no joined control plane has a connected agent");
         }
         able.retain(|node| node.job_kinds.contains(JobKind::TakeSnapshot));
+        // The job would end a copy that the node runs.
+        if able.iter().any(|node| node.copy_job().is_none()) {
+            able.retain(|node| node.copy_job().is_none());
+        }
         let taken = cluster.snapshots.kept.last().map_or(0, |last| last.number);
         let asked = taken.saturating_add(cluster.snapshots.failures.into());
         let turn = usize::try_from(asked).unwrap_or_default().checked_rem(able.len());
@@ -177,13 +187,14 @@ impl State {
     }
 
     /// Returns the snapshots that must not be pruned: the newest one, the newest good one, the newest
-    /// good one that is stored on enough servers, the pinned ones, and the one that the running or last
-    /// restore uses.
+    /// good one that is stored on enough servers, the pinned ones, those of copies, and the one that the
+    /// running or last restore uses.
     fn protected_snapshots<'a>(&self, cluster: &'a Cluster) -> Vec<&'a Snapshot> {
         let kept = &cluster.snapshots.kept;
         let safest = cluster.snapshots.good().max_by_key(|snapshot| self.holders(snapshot).count().min(COPIES));
         let numbers = [safest, self.newest_snapshot(cluster), kept.last()].map(|it| it.map(|it| it.number));
         let is_named = |number| numbers.contains(&number) || cluster.restore_snapshot() == number;
-        kept.iter().filter(|snapshot| !snapshot.pins.is_empty() || is_named(Some(snapshot.number))).collect()
+        let is_used = |number| is_named(Some(number)) || self.is_snapshot_copied(cluster, number);
+        kept.iter().filter(|snapshot| !snapshot.pins.is_empty() || is_used(snapshot.number)).collect()
     }
 }

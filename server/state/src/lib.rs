@@ -78,6 +78,7 @@ pub mod restore;
 pub mod servers;
 mod size_limit;
 mod snapshot;
+pub mod snapshot_copy;
 mod state;
 #[cfg(feature = "testing")]
 #[allow(

@@ -28,7 +28,7 @@ use crate::{
     },
     etcd, etcd_backup,
     fleet::{self, messages::data_keys},
-    jobs, join, maintenance, nodes, oidc, servers, users,
+    jobs, join, maintenance, nodes, oidc, servers, snapshot_copy, users,
 };
 
 /// The maximum number of items in a [`Message::list`]. Further items are only counted.
@@ -103,6 +103,7 @@ pub mod msg {
         removal::messages::*,
         restore::messages::*,
         servers::messages::*,
+        snapshot_copy::messages::*,
         users::messages::*,
         virtual_ip::messages::*,
     };
@@ -125,6 +126,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         enrolment::messages::render,
         etcd::messages::render,
         etcd_backup::messages::render,
+        snapshot_copy::messages::render,
         identity::render,
         crate::install::messages::render,
         jobs::messages::render,

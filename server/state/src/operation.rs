@@ -63,6 +63,8 @@ pub enum Kind {
     AgentUpgrade,
     /// The compaction of etcd, and the defragmentation of its members.
     Defragmentation,
+    /// The start of etcd and an API server on a stored snapshot, and the listing of every resource.
+    RestoreDrill,
 }
 
 impl Kind {
@@ -78,6 +80,7 @@ impl Kind {
             Self::KubeletRestart => const { &[observed(Job(JobKind::RestartKubelet))] },
             Self::AgentUpgrade => const { &[observed(Job(JobKind::UpgradeAgent))] },
             Self::Defragmentation => const { &[observed(Job(JobKind::DefragmentEtcd))] },
+            Self::RestoreDrill => const { &[observed(Job(JobKind::RunSnapshotCopy))] },
             Self::Patch => const { &[observed(Job(JobKind::PreparePatch)), observed(Cycle(JobKind::Patch))] },
             Self::Upgrade | Self::ConfigurationChange | Self::CaRotation => &[],
             Self::Drain | Self::Reboot | Self::Uncordon | Self::Removal | Self::Replacement => &[],

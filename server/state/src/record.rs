@@ -40,6 +40,7 @@ pub use crate::removal::record::{Removal, RemovalStage, Replacement};
 pub use crate::restore::record::{Restore, RestoreKeys, RestoreStage};
 pub use crate::servers::record::Comparison;
 pub use crate::servers::record::{ServerRecord, ServerStatus, ServerToken, ServerUrls};
+pub use crate::snapshot_copy::record::Drill;
 pub use crate::users::record::{HOST_USER_PREFIX, IssuedCredentials, User, UserRole, UserScope, host_user};
 pub use event::Event;
 pub use muster_model::{

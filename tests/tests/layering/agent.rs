@@ -13,7 +13,7 @@ const LAYERS: [&str; 7] = [
     "jobs jobs::deadline jobs::kubeadm jobs::artifact jobs::virtual_ip jobs::reboot jobs::os_updates \
      jobs::configuration jobs::preflight jobs::reset jobs::update jobs::host_settings jobs::install jobs::patch \
      jobs::kubelet_restart jobs::removal jobs::ca_rotation jobs::join jobs::certificate_renewal jobs::etcd_backup jobs::restore \
-     jobs::os_install jobs::self_update jobs::permissions",
+     jobs::snapshot_copy jobs::os_install jobs::self_update jobs::permissions",
     "executor",
     "session",
     "cli",

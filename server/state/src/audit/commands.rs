@@ -122,6 +122,7 @@ impl Action {
                 msg::snapshot_with_keys(&it.number, &cluster(&it.cluster))
             }
             Command::AcceptEtcdData(it) => msg::cluster(&cluster(&it.cluster)),
+            Command::StartDrill(it) => msg::restore_drill_of(&cluster(&it.cluster)),
             Command::PinSnapshot(it) if it.pinned => msg::snapshot_pin(&it.number, &cluster(&it.cluster)),
             Command::PinSnapshot(it) => msg::snapshot_unpin(&it.number, &cluster(&it.cluster)),
             Command::RestoreCluster(it) => it.describe(&cluster(&it.cluster)),

@@ -120,6 +120,7 @@ impl RecordSnapshot {
             servers,
             suspect,
             pins,
+            drill: None,
         });
         if snapshots.generations.iter().all(|other| other.number != generation) {
             snapshots.generations.push(published.clone());

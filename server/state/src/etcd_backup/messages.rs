@@ -10,7 +10,7 @@ messages! {
     snapshot_too_large(bytes, room) =
         "has {bytes} bytes, but the servers only have room for {room} bytes: raise snapshots.max_size_mib on the \
          servers";
-    snapshot_download_not_allowed() = "can be downloaded only by the target of a running restore";
+    snapshot_download_not_allowed() = "can be downloaded only by the target of a running restore, or for a copy";
     secret_snapshot_files(number, cluster) =
         "the managed files of generation {number} of cluster {cluster}, retained for etcd snapshots";
     snapshot_not_received() = "the last requested snapshot did not reach a server";

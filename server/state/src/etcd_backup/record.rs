@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Digest, NodeName,
     message::Message,
-    record::{Cluster, Generation, SealedSecret},
+    record::{Cluster, Drill, Generation, SealedSecret},
 };
 
 /// The etcd snapshots of one cluster. Times are in Unix milliseconds.
@@ -32,6 +32,15 @@ pub struct Snapshots {
     /// The last snapshot without quorum that was not kept, because a newer one existed.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub discarded: Option<DiscardedSnapshot>,
+    /// The last result for the newest snapshot that has had a restore drill. It outlasts that snapshot.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub last_drill: Option<Drill>,
+    /// When the last restore drill was requested, or 0 if never.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub drill_started_ms: u64,
+    /// The number of restore drills that were requested.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub drills_started: u32,
 }
 
 /// A snapshot without quorum whose revision was below that of the cluster's newest snapshot.
@@ -83,6 +92,9 @@ pub struct Snapshot {
     /// The reasons why the snapshot must not be pruned.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub pins: BTreeSet<Pin>,
+    /// The result of its last restore drill.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub drill: Option<Drill>,
 }
 
 /// The snapshot metadata that a control-plane node has sent and signed.

@@ -221,6 +221,7 @@ impl State {
     /// fields before it is added.
     pub(crate) fn add_job(&mut self, permit: Permit, fill: impl FnOnce(Job) -> Job) -> u64 {
         let (ref node, kind) = permit.into_parts();
+        self.preempt_copy(node, kind);
         self.last_job += 1;
         let job = fill(Job::new(JobId::numbered(self.last_job), node, kind, self.now_ms));
         if let Some(node) = self.nodes.get_mut(node) {

@@ -58,6 +58,10 @@ impl State {
         let is_occupied = match step {
             // The node's cycle may be waiting for the repair.
             OperationStep::Job(_) if operation.targets.get(&node.id)?.is_repair => false,
+            // A copy must not delay the jobs that the node already has.
+            OperationStep::Job(kind @ JobKind::RunSnapshotCopy) => {
+                is_busy(node, kind) || node.open_jobs().any(|job| job.kind != kind)
+            }
             OperationStep::Job(kind) => is_busy(node, kind),
             // A user may be working on a drained machine.
             OperationStep::Cycle(_) => operation.is_automatic && node.maintenance.cycle.is_some(),

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use muster_model::maintenance::{drain::DrainOptions, upgrade};
+use muster_model::{
+    maintenance::{drain::DrainOptions, upgrade},
+    snapshot_copy::CopyJob,
+};
 use serde::{Deserialize, Serialize};
 
 use super::Kind;
@@ -50,6 +53,9 @@ pub struct Group {
     /// The index of the group that takes the targets for which that input is incomplete.
     #[serde(default, skip_serializing_if = "is_default")]
     pub successor: Option<usize>,
+    /// The argument of a job that runs a copy of an etcd snapshot, in the place of `input`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub copy: Option<Box<CopyJob>>,
 }
 
 /// One step of an operation on a node.

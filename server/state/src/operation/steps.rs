@@ -72,6 +72,7 @@ impl Operation {
 
     pub(crate) fn argument(&self, node: &NodeId, job: JobKind) -> JobArgument {
         match self.group_of(node) {
+            Some(Group { copy: Some(copy), .. }) => JobArgument::SnapshotCopy(copy.clone()),
             Some(group) if group.input.patch.is_some() => patch::stored_argument(self.number, group, job),
             Some(group) if group.input != upgrade::Target::default() => {
                 JobArgument::Update(Box::new(group.input.clone()))

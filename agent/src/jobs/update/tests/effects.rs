@@ -39,6 +39,8 @@ fn case(kind: JobKind) -> Option<(Deaf, &'static str)> {
         JobKind::Patch => (Deaf::Apt, "did not install fix 2"),
         JobKind::DefragmentEtcd => (Deaf::Etcd, "90 of the 100 MiB of etcd's database are still free"),
         JobKind::UpgradeAgent => return None,
+        // It changes nothing, and its result is the answer of a real API server.
+        JobKind::RunSnapshotCopy => return None,
         _ => panic!("{kind} declares an effect, so it needs a case"),
     })
 }

@@ -6,8 +6,9 @@ use crate::{
     message::{Message, msg},
     operation::Kind,
     power,
-    record::{Cluster, Job, JobState, Node, Operation, Outcome, Target},
+    record::{Cluster, Job, JobKind, JobState, Node, Operation, Outcome, Target},
     removal, restore,
+    snapshot_copy::commands::CopyWork,
     state::Context,
 };
 
@@ -28,6 +29,7 @@ impl Kind {
             Self::Power | Self::Fence | Self::Unfence | Self::Provision | Self::Reinstall => {
                 Box::new(power::commands::operation::MachineSteps)
             }
+            _ if self.job() == Some(JobKind::RunSnapshotCopy) => Box::new(CopyWork(self, Steps(self))),
             _ => Box::new(Steps(self)),
         }
     }

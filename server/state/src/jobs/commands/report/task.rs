@@ -39,6 +39,10 @@ pub(super) fn apply(state: &mut State, job: &Job, outcome: &JobOutcome) {
             emit_job_finished(state, job);
             state.record_restore_job(&cluster, job);
         }
+        (JobArgument::SnapshotCopy(copy), _) => {
+            state.record_copy_job(job, copy, outcome);
+            emit_job_finished(state, job);
+        }
         (JobArgument::Snapshot(snapshot), _) => end_snapshot(state, &cluster, job, &snapshot.id),
         (_, JobOutcome::Succeeded { summary, .. }) if job.kind == JobKind::ReconcileControlPlane => {
             state.record_machine_check(&cluster, job, summary);
