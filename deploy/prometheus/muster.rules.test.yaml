@@ -71,6 +71,22 @@ tests:
               runbook: "docs/troubleshooting/alerts.md#musterbackupold"
       - {eval_time: 125m, alertname: MusterBackupOld}
 
+  - name: a restore drill fails
+    interval: 1m
+    input_series:
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="RestoreVerified", status="false"}', values: '0x59 1x60'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="dev", type="RestoreVerified", status="true"}', values: '1x120'}
+    alert_rule_test:
+      - {eval_time: 1h, alertname: MusterRestoreNotVerified}
+      - eval_time: 90m
+        alertname: MusterRestoreNotVerified
+        exp_alerts:
+          - exp_labels: {job: muster, cluster: prod, severity: warning}
+            exp_annotations:
+              summary: "The restore drill of cluster prod of muster has failed or is overdue"
+              action: "Run muster status to see the cause."
+              runbook: "docs/troubleshooting/alerts.md#musterrestorenotverified"
+
   - name: etcd snapshots stop, and the last one is on only 1 server
     interval: 1m
     input_series:

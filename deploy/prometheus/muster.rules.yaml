@@ -152,7 +152,7 @@ groups:
 
       - alert: MusterClusterDegraded
         expr: >-
-          max by (job, cluster, type) (muster_cluster_condition{status="false", type!~"EtcdQuorum|EtcdWritable|APIAccess|EndpointReady|DNSReady|SnapshotRecent|ConfigurationApplied|Drifted"}) == 1
+          max by (job, cluster, type) (muster_cluster_condition{status="false", type!~"EtcdQuorum|EtcdWritable|APIAccess|EndpointReady|DNSReady|SnapshotRecent|RestoreVerified|ConfigurationApplied|Drifted"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -204,6 +204,15 @@ groups:
           summary: "Cluster {{ $labels.cluster }} of {{ $labels.job }} has no recent etcd snapshot"
           action: "Run muster status to see the cause."
           runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotold"
+
+      - alert: MusterRestoreNotVerified
+        expr: max by (job, cluster) (muster_cluster_condition{status=~"false|unknown", type="RestoreVerified"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The restore drill of cluster {{ $labels.cluster }} of {{ $labels.job }} has failed or is overdue"
+          action: "Run muster status to see the cause."
+          runbook: "docs/troubleshooting/alerts.md#musterrestorenotverified"
 
       - alert: MusterEtcdSnapshotUnderReplicated
         expr: max by (job) (muster_etcd_snapshots_under_replicated) > 0

@@ -102,6 +102,7 @@ fn spec_is_unchanged_by_the_wire_format() {
     let json = serde_json::json!({
         "name": "prod",
         "etcdSnapshots": false,
+        "restoreDrills": false,
         "kubernetes": { "virtualIP": "192.0.2.9", "packageRepository": { "url": "http://r", "signingKey": { "url": "/k" } } },
         "pools": [
             { "name": "a", "role": "worker", "maxUnavailable": 3, "drain": { "force": false, "timeout": "0s", "podSelector": "" } },

@@ -356,6 +356,7 @@ impl Running {
         self.spawn(background::snapshot_on_version_change(server.clone()));
         self.spawn(log::run_writer(server.clone()));
         self.spawn(etcd_backup::hourly(server.clone()));
+        self.spawn(etcd_backup::drill::weekly(server.clone()));
         self.spawn(etcd_backup::keep(server.clone()));
         self.spawn(crate::artifacts::reconcile(server.clone()));
         self.spawn(background::take_backups(server.clone(), config.backups.clone()));

@@ -13,6 +13,7 @@
 pub(crate) mod api;
 pub(crate) mod config;
 mod download;
+pub mod drill;
 mod export;
 mod plaintext;
 pub(crate) mod receive;

@@ -91,6 +91,8 @@ pub enum ClusterCondition {
     AddonsReady,
     /// A recent etcd snapshot exists.
     SnapshotRecent,
+    /// The last restore drill has passed. Omitted until a drill has a result or is overdue.
+    RestoreVerified,
     /// No rollout is pending, and every node reports the current generation of the configuration.
     ConfigurationApplied,
     /// A node or a ConfigMap differs from what Muster rendered. Unlike the other conditions, this
@@ -111,6 +113,7 @@ impl ClusterCondition {
                 | Self::VirtualIpReady
                 | Self::AddonsReady
                 | Self::SnapshotRecent
+                | Self::RestoreVerified
                 | Self::ConfigurationApplied
                 | Self::Drifted
         )

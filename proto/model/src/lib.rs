@@ -119,6 +119,9 @@ pub struct ClusterSpec {
     /// Set to `false` to disable hourly etcd snapshots.
     #[serde(skip_serializing_if = "is_default")]
     pub etcd_snapshots: Option<bool>,
+    /// Set to `false` to disable the weekly restore drill.
+    #[serde(skip_serializing_if = "is_default")]
+    pub restore_drills: Option<bool>,
     /// The maintenance windows, such as `Mon-Fri 22:00-04:00`, in which upgrades and automatic
     /// reboots may start. If empty, they may start at any time.
     #[serde(skip_serializing_if = "is_default")]

@@ -1,4 +1,4 @@
-//! `muster cluster snapshot`: takes, lists, pins and exports etcd snapshots.
+//! `muster cluster snapshot`: takes, lists, verifies, pins and exports etcd snapshots.
 
 pub(crate) mod args;
 pub mod output;
@@ -9,7 +9,8 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use muster_proto::admin::v1::{
-    Cluster, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,
+    Cluster, DrillEtcdSnapshotRequest, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest,
+    PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,
 };
 use muster_secrets::backup::Encryptor;
 
@@ -20,7 +21,7 @@ use crate::etcd_backup::args::SnapshotCommand;
 use crate::exit::{Exit, Failure};
 use crate::selection::{self, Selection};
 use crate::show::listing::show;
-use crate::{backup, new_file};
+use crate::{backup, new_file, operation};
 
 /// The noun used for the output file in the "already exists" error message.
 const FILE_NOUN: &str = "export";
@@ -51,6 +52,11 @@ pub(super) async fn run(
             warn_of_problems(&cluster, console);
             Ok(())
         }
+        SnapshotCommand::Drill { name, number, no_wait } => {
+            let number = number.unwrap_or_default();
+            let request = DrillEtcdSnapshotRequest { request_id: request_id(), cluster: name, number };
+            Box::pin(drill(request, no_wait, session, console)).await
+        }
         SnapshotCommand::Pin { name, number } => {
             let request = PinEtcdSnapshotRequest { request_id: request_id(), cluster: name, number, unpin: false };
             pin(request, session, console).await
@@ -64,6 +70,16 @@ pub(super) async fn run(
             export(&request, &file, &key, session, console).await
         }
     }
+}
+
+async fn drill(
+    request: DrillEtcdSnapshotRequest,
+    no_wait: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let started = session.call(async |client| client.clusters().drill_etcd_snapshot(request.clone()).await).await?;
+    operation::finish(&started.items, no_wait, session, console).await
 }
 
 async fn pin(request: PinEtcdSnapshotRequest, session: &Session, console: &mut Console) -> Result<(), Failure> {

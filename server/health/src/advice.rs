@@ -28,6 +28,7 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
         message.into_iter().chain([show::condition_summary(condition).as_str()]).collect::<Vec<_>>().join("; ");
     let problem_kind = match kind {
         Type::SnapshotRecent => Kind::SnapshotOld,
+        Type::RestoreVerified => Kind::RestoreUnverified,
         Type::EtcdDataIntact => Kind::SafetyPause,
         Type::AddonsReady => Kind::AddonNotReady,
         _ if configuration::covers(kind) => Kind::ConfigurationMismatch,
@@ -47,6 +48,7 @@ pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> 
     let component = if kind == Type::SchedulerReady { "scheduler" } else { "controller manager" };
     match (kind, condition.reason.as_str()) {
         (Type::CertificatesValid, "NotReported") => format!("certificates of {nodes} in {name} are unknown"),
+        (Type::RestoreVerified, "Overdue") => format!("the restore drill of {name} is overdue"),
         (Type::ConfigurationApplied | Type::Drifted, _) if condition.status() == Status::Unknown => {
             format!("the configuration of {name} is unknown{on}")
         }
@@ -100,6 +102,7 @@ pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> 
         (Type::AddonsReady, "Progressing") => format!("an add-on of {name} has not rolled out yet"),
         (Type::AddonsReady, _) => format!("an add-on of {name} is failing"),
         (Type::SnapshotRecent, "NoControlPlane" | "FirstFailed") => format!("{name} has no etcd snapshot"),
+        (Type::RestoreVerified, _) => format!("an etcd snapshot of {name} has failed its restore drill"),
         (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
         (Type::ConfigurationApplied, "RolloutCancelled") => format!("the rollout of {name} was cancelled"),
         (Type::ConfigurationApplied, "NodesAhead") => format!("the backup is older than the cluster {name}"),
@@ -114,6 +117,10 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
     match (kind, condition.reason.as_str()) {
         _ if !condition.fix.is_empty() => condition.fix.clone(),
         (Type::CertificatesValid, _) => fix_certificates(cluster, condition),
+        (Type::RestoreVerified, _) => fix![
+            "fix the cause (docs/clusters/verify-snapshots.md), then" => "muster cluster snapshot take {name}";
+            "and" => "muster cluster snapshot drill {name}";
+        ],
         (_, "Unreachable") => {
             fix![
                 "check that the API server runs, and that either a control plane's agent is connected or the \

@@ -107,7 +107,7 @@ impl Subject<'_> {
         match kind {
             _ if condition.status() == Status::Unknown => is_restarting,
             Type::DnsReady | Type::AddonsReady => self.nodes.iter().any(|node| is_draining(node)),
-            Type::SnapshotRecent => false,
+            Type::SnapshotRecent | Type::RestoreVerified => false,
             _ => true,
         }
     }
@@ -150,8 +150,10 @@ impl Subject<'_> {
     /// Returns whether the unhealthy condition `cause` accounts for the condition `effect` being
     /// unhealthy too.
     fn explains(&self, (cause, of_cause): Unhealthy<'_>, (effect, of_effect): Unhealthy<'_>) -> bool {
-        if matches!(effect, Type::CertificatesValid | Type::EtcdDataIntact | Type::SnapshotRecent)
-            || cause == Type::CertificatesValid
+        if matches!(
+            effect,
+            Type::CertificatesValid | Type::EtcdDataIntact | Type::SnapshotRecent | Type::RestoreVerified
+        ) || matches!(cause, Type::CertificatesValid | Type::RestoreVerified)
         {
             return false;
         } else if cause == Type::EtcdDataIntact {
@@ -212,7 +214,9 @@ impl Subject<'_> {
         let named = |name: &String| self.planes.iter().copied().find(|node| node.name == *name);
         let causes: Vec<&Node> = match kind {
             // These are more severe than the loss of a machine, or persist after it returns.
-            Type::CertificatesValid | Type::EtcdDataIntact | Type::SnapshotRecent => return None,
+            Type::CertificatesValid | Type::EtcdDataIntact | Type::SnapshotRecent | Type::RestoreVerified => {
+                return None;
+            }
             _ if matches!(condition.reason.as_str(), "QuorumLost" | "MemberWithoutNode") => return None,
             Type::EtcdWritable | Type::EtcdSpaceAvailable | Type::NodesReady | Type::NodeResourcesAvailable
                 if !is_unreachable =>

@@ -32,6 +32,7 @@ fn of_condition(condition: Type) -> &'static str {
         Type::PodSandboxesReady => "workloads that are scheduled on an affected Node stay down",
         Type::DnsReady => "Pods need it to resolve the names of Services",
         Type::AddonsReady => "workloads that need the add-on may fail",
+        Type::RestoreVerified => "a restore from the cluster's snapshots may fail or lose objects",
         Type::SnapshotRecent => "a restore would lose every change since the last snapshot",
         Type::ConfigurationApplied => "nodes may run other settings than the cluster file has",
         Type::Drifted => "rollouts stop at local changes, so that none is lost",
@@ -42,7 +43,7 @@ fn of_kind(kind: Kind) -> &'static str {
     match kind {
         // A check and a condition have their own effects.
         Kind::Unspecified | Kind::CheckFailing | Kind::ClusterUnhealthy => "",
-        Kind::AddonNotReady | Kind::ConfigurationMismatch | Kind::SnapshotOld => "",
+        Kind::AddonNotReady | Kind::ConfigurationMismatch | Kind::SnapshotOld | Kind::RestoreUnverified => "",
         Kind::NoServer | Kind::Refused | Kind::NoQuorum | Kind::NoLeader => "the fleet's health is unknown",
         Kind::ServerDown => "its agents move to the other servers",
         Kind::DataRolledBack => "revoked users and locked machines may have access again",

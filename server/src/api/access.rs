@@ -55,7 +55,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, Cost, &str)] = &[
     // The permissions of a cluster certificate are derived from the caller's role.
     (CLUSTERS, Viewer, Own, Certificate, "IssueClusterCertificate"),
     (CLUSTERS, Admin, Own, Change, "SetClusterCredentials DeleteCluster RemoveEtcdMember RenewCertificates"),
-    (CLUSTERS, Admin, Own, Change, "PinEtcdSnapshot AcceptEtcdData"),
+    (CLUSTERS, Admin, Own, Change, "PinEtcdSnapshot DrillEtcdSnapshot AcceptEtcdData"),
     (CLUSTERS, Admin, Own, Change, "UpgradeCluster PauseMaintenance ResumeMaintenance RotateClusterCa"),
     (CLUSTERS, Admin, Own, Inspection, "TakeEtcdSnapshot ExportEtcdSnapshot RestoreCluster"),
     (CLUSTERS, Admin, Own, Inspection, "PlanUpgrade PlanCaRotation"),

@@ -134,6 +134,10 @@ muster_proto::impl_service!(
             etcd_backup::api::accept_data(&self.server, confine(&self.server, request)?).await
         }
 
+        async fn drill_etcd_snapshot(&self, request: Request<DrillEtcdSnapshotRequest>) -> RpcResult<OperationList> {
+            etcd_backup::api::drill(&self.server, confine(&self.server, request)?).await
+        }
+
         async fn pin_etcd_snapshot(&self, request: Request<PinEtcdSnapshotRequest>) -> RpcResult<EtcdSnapshot> {
             etcd_backup::api::pin(&self.server, confine(&self.server, request)?).await
         }

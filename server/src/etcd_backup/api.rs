@@ -2,13 +2,13 @@
 //! response stream, because they can exceed the RPC timeout.
 
 use muster_proto::admin::v1::{
-    Cluster, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, MaintenanceRequest, PinEtcdSnapshotRequest,
-    TakeEtcdSnapshotRequest,
+    Cluster, DrillEtcdSnapshotRequest, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, MaintenanceRequest,
+    OperationList, PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,
 };
 use muster_proto::join::v1::SnapshotPart;
 use muster_state::{
     ClusterId, NodeId, Refusal, State,
-    command::{AcceptEtcdData, PinSnapshot},
+    command::{AcceptEtcdData, PinSnapshot, StartDrill},
     record::Snapshot,
 };
 use tonic::{Request, Response, Status};
@@ -68,6 +68,14 @@ pub(crate) async fn pin(server: &Server, request: Request<PinEtcdSnapshotRequest
         snapshot.map(|it| super::wire::render(state, it)).ok_or_else(|| Refusal::not_found("snapshot", number))
     });
     rendered.map(Response::new).map_err(|refusal| refusal_status(&refusal))
+}
+
+/// Starts a restore drill.
+pub(crate) async fn drill(server: &Server, request: Request<DrillEtcdSnapshotRequest>) -> RpcResult<OperationList> {
+    let (request, body) = read_mutation(server, request)?;
+    let command = StartDrill { cluster: cluster(server, &body.cluster)?, snapshot: body.number };
+    server.store.propose_for(request.clone(), command).await?;
+    Ok(crate::operations::api::response(server, &request))
 }
 
 /// Accepts the data that a cluster's etcd holds now.

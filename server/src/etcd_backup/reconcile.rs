@@ -208,6 +208,7 @@ mod tests {
                 servers: BTreeSet::new(),
                 suspect: false,
                 pins: BTreeSet::new(),
+                drill: None,
             },
         }
     }

@@ -1,7 +1,7 @@
 //! Parses etcd snapshot uploads and renders snapshot metadata.
 
 use muster_proto::{
-    admin::v1::{EtcdSnapshot, EtcdSnapshots},
+    admin::v1::{EtcdSnapshot, EtcdSnapshots, RestoreDrill},
     join::v1::SnapshotChunk as WirePiece,
 };
 use muster_state::{
@@ -39,6 +39,10 @@ pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
         stale_pki: snapshot.content.stale_pki.clone(),
         suspect: snapshot.suspect,
         pins: snapshot.pins.iter().map(ToString::to_string).collect(),
+        drill: snapshot.drill.as_ref().map(|drill| {
+            let (message, unchecked) = super::drill::findings(drill);
+            RestoreDrill { passed: drill.has_passed, ended: timestamp(drill.ended_ms), message, unchecked }
+        }),
     }
 }
 

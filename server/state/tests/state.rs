@@ -49,6 +49,7 @@ mod restoring;
 mod returning;
 mod rotating;
 mod servers;
+mod snapshot_drills;
 mod snapshots;
 mod strict;
 mod token_drift;

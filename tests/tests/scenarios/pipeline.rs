@@ -160,6 +160,7 @@ fn specs() -> impl Strategy<Value = Value> {
     let spec = some_of(vec![
         ("admission", one_of(json!(["approve", "token"]))),
         ("etcdSnapshots", one_of(json!([false, true]))),
+        ("restoreDrills", one_of(json!([false, true]))),
         ("maintenance", one_of(json!([[], ["Sat,Sun 00:00-24:00"]]))),
         (
             "kubeadm",

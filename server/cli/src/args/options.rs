@@ -235,6 +235,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         ClusterCommand::Snapshot(SnapshotCommand::Pin { name, .. } | SnapshotCommand::Unpin { name, .. }) => {
             named(name, TABLE)
         }
+        ClusterCommand::Snapshot(SnapshotCommand::Drill { name, .. }) => named(name, NAMED),
         ClusterCommand::Snapshot(SnapshotCommand::Export { name, .. }) => named(name, NAMED),
     }
 }

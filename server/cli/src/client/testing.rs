@@ -160,6 +160,10 @@ muster_proto::impl_service!(
             Err(Refusal::unimplemented("tested against a real server"))
         }
 
+        async fn drill_etcd_snapshot(&self, _: Request<DrillEtcdSnapshotRequest>) -> RpcResult<OperationList> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
         async fn pin_etcd_snapshot(&self, _: Request<PinEtcdSnapshotRequest>) -> RpcResult<EtcdSnapshot> {
             Err(Refusal::unimplemented("tested against a real server"))
         }

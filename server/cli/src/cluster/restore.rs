@@ -274,6 +274,7 @@ fn summary(cluster: &str, plan: &RestorePlan, saved: &[EtcdSnapshot]) -> String 
     let mut fields = show::Fields::default();
     fields.add("Restore", format!("cluster {cluster}, on {}", plan.node_name));
     fields.add("From", format!("{source}, revision {revision}, Kubernetes {})", snapshot.kubernetes_version));
+    fields.add("Drill", crate::etcd_backup::output::drill_of(&snapshot));
     fields.add("Lost", lost);
     let lists = [
         ("Stopped", &plan.stopped, "; the old data is moved aside"),

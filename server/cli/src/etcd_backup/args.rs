@@ -23,6 +23,19 @@ pub enum SnapshotCommand {
     },
     /// List etcd snapshots and the servers that hold a copy
     List(Selection),
+    /// Verify that a snapshot can be restored, without touching the live cluster
+    ///
+    /// A control plane starts etcd and an API server on the snapshot, in isolation, and lists every resource.
+    Drill {
+        /// Cluster name or ID
+        name: String,
+        /// Snapshot number [default: the newest that is not suspect]
+        #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+        number: Option<u64>,
+        /// Return as soon as the drill has started
+        #[arg(long)]
+        no_wait: bool,
+    },
     /// Keep a snapshot until it is unpinned
     Pin {
         /// Cluster name or ID

@@ -2,7 +2,7 @@
 
 use indicatif::HumanBytes;
 use jiff::Timestamp;
-use muster_proto::admin::v1::{Cluster, EtcdSnapshot};
+use muster_proto::admin::v1::{Cluster, EtcdSnapshot, RestoreDrill};
 
 use crate::console::{Table, age, format_timestamp};
 use crate::show::listing::Item;
@@ -35,7 +35,25 @@ fn node(snapshot: &EtcdSnapshot) -> String {
 
 fn notes(snapshot: &EtcdSnapshot) -> String {
     let pinned = (!snapshot.pins.is_empty()).then(|| format!("pinned ({})", snapshot.pins.join(", ")));
-    snapshot.suspect.then(|| "suspect".to_owned()).into_iter().chain(pinned).collect::<Vec<_>>().join(", ")
+    let drill = snapshot.drill.as_ref().map(|drill| format!("drill {}", drill_result(drill)));
+    snapshot.suspect.then(|| "suspect".to_owned()).into_iter().chain(pinned).chain(drill).collect::<Vec<_>>().join(", ")
+}
+
+fn drill_result(drill: &RestoreDrill) -> String {
+    match (drill.passed, drill.unchecked.as_str()) {
+        (false, _) => "failed".to_owned(),
+        (true, "") => "passed".to_owned(),
+        (true, unchecked) => format!("passed, not checked: {unchecked}"),
+    }
+}
+
+/// Says whether a snapshot has passed a restore drill, for the plan of its restore.
+pub(crate) fn drill_of(snapshot: &EtcdSnapshot) -> String {
+    match &snapshot.drill {
+        Some(drill) if drill.passed => drill_result(drill),
+        Some(drill) => format!("FAILED: {}", drill.message),
+        None => "none for this snapshot".to_owned(),
+    }
 }
 
 fn servers(snapshot: &EtcdSnapshot) -> String {

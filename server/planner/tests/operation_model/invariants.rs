@@ -302,7 +302,7 @@ impl Model {
     /// Checks that machine `at` has no job of an operation that a restore has ended.
     fn check_ended_operations(&mut self, at: usize) {
         let is_left = self.instructions(at).any(|job| {
-            matches!(job.kind, JobKind::RestartKubelet | JobKind::UpgradeAgent | JobKind::DefragmentEtcd)
+            matches!(job.kind, JobKind::RestartKubelet | JobKind::UpgradeAgent | JobKind::DefragmentEtcd | JobKind::RunSnapshotCopy)
                 && !matches!(job.argument(), JobArgument::Restore(_))
         });
         let holds = !(is_left && self.cluster().is_restoring());

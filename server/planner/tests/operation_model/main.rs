@@ -13,6 +13,7 @@ mod ca_rotation;
 mod cluster;
 mod conflicts;
 mod deadlocks;
+mod drill;
 mod invariants;
 mod leader;
 mod order;

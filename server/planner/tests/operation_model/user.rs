@@ -75,6 +75,8 @@ pub(super) enum Op {
     Upgrade(Urgency),
     /// Writes every stored object again.
     Rewrite,
+    /// Starts a restore drill on the newest snapshot.
+    Drill,
     Drain(usize, Urgency),
     Reboot(usize, Urgency),
     RestartKubelet(usize, Urgency),
@@ -336,6 +338,7 @@ impl Model {
             Op::SetGate => self.storage.has_gate = true,
             Op::Move(at) => self.move_worker(at),
             Op::Snapshot => self.snapshot(),
+            Op::Drill => self.drill(),
             Op::RestoreCluster(age) => {
                 self.restore_cluster(pick(&self.cluster().snapshots.kept, age).map_or(0, |it| it.number))
             }

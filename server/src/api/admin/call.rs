@@ -57,6 +57,7 @@ impl_mutating_request!(
     RestoreClusterRequest,
     MaintenanceRequest,
     PinEtcdSnapshotRequest,
+    DrillEtcdSnapshotRequest,
     MaintainNodesRequest,
     UpgradeAgentsRequest,
     ApproveNodeRequest,

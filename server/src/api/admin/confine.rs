@@ -112,6 +112,7 @@ names! {
     TakeEtcdSnapshotRequest { cluster: cluster, node: node_filter }
     ExportEtcdSnapshotRequest { cluster: cluster }
     PinEtcdSnapshotRequest { cluster: cluster }
+    DrillEtcdSnapshotRequest { cluster: cluster }
     RenewCertificatesRequest { cluster: cluster }
     RotateClusterCaRequest { cluster: cluster }
     UpgradeClusterRequest { cluster: cluster }

@@ -52,6 +52,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
                 certificates(state, cluster, now_ms).unwrap_or_else(|| reported_condition(state, cluster, since_ms))
             }
             ClusterCondition::SnapshotRecent => snapshot(state, cluster, now_ms),
+            ClusterCondition::RestoreVerified => crate::etcd_backup::drill::condition(state, cluster, now_ms)?,
             ClusterCondition::ConfigurationApplied => state.configuration_condition(cluster),
             ClusterCondition::VirtualIpReady => state.virtual_ip_condition(cluster)?,
             ClusterCondition::AddonsReady => state.addons_condition(cluster)?,
