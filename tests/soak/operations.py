@@ -106,6 +106,16 @@ def defragment(world, step):
             verify_real(world, step, "an etcd database is a new file", lambda _: after != before, [CLUSTER])
 
 
+@action(kinds=["restore-drill"])
+def drill(world, step):
+    def has_no_copy(name):
+        return outputs(world, [name], "test -e /var/lib/muster-copy && echo left || echo none").get(name) != "left"
+
+    if succeeds(world, step, "cluster", "snapshot", "take", CLUSTER) and succeeds(world, step, "cluster", "snapshot", "drill", CLUSTER):
+        # A later drill may have begun, but it ends within this time.
+        verify_real(world, step, "it keeps no copy of the snapshot", lambda it: eventually(PATIENCE, lambda: has_no_copy(it)), CONTROL_PLANES)
+
+
 @action(targets=some_nodes, weight=3, kinds=["patch"])
 def patch(world, step):
     with world.files:

@@ -65,9 +65,12 @@ fn topic(problem: &Problem) -> &str {
         Kind::NoQuorum | Kind::NoLeader => "quorum",
         Kind::CertificatesExpiring | Kind::CredentialsExpiring => "certificates",
         _ if problem.condition() == <&str>::from(ClusterCondition::CertificatesValid) => "certificates",
-        Kind::ClusterUnhealthy | Kind::AddonNotReady | Kind::SnapshotOld | Kind::RestoreUnverified | Kind::StalePki => {
-            "clusters"
-        }
+        Kind::ClusterUnhealthy
+        | Kind::AddonNotReady
+        | Kind::SnapshotOld
+        | Kind::RestoreUnverified
+        | Kind::RestorePartlyChecked
+        | Kind::StalePki => "clusters",
         Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause | Kind::InProgress => "clusters",
         Kind::ConfigurationMismatch | Kind::PatchFailed | Kind::UpdatesWithheld => "clusters",
         Kind::BackupOld | Kind::BackupFailed | Kind::BackupSettingsMismatch => "backups",

@@ -19,6 +19,7 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
         problems.extend(credentials(known, cluster));
         problems.extend(user_bindings(cluster));
         problems.extend(stale_pki(cluster));
+        problems.extend(unchecked_resources(cluster));
         problems.extend(etcd_majority(cluster));
         problems.extend(configuration::problems(known, cluster));
         problems.extend(maintenance::safety_pauses(cluster));
@@ -77,6 +78,19 @@ fn stale_pki(cluster: &Cluster) -> Option<Problem> {
     ];
     // This is only a notice: the cluster works, and its snapshots have the keys in use.
     Some(Problem { severity: Severity::Notice.into(), ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })
+}
+
+/// Returns a notice that names what the cluster's last restore drill could not check.
+fn unchecked_resources(cluster: &Cluster) -> Option<Problem> {
+    let condition =
+        cluster.conditions.iter().find(|it| it.r#type == "RestoreVerified" && it.reason == "PartlyChecked")?;
+    let name = cluster_name(cluster);
+    let what = format!("the restore drill of {name} cannot check every resource");
+    let next = fix![
+        "back up what these resources need separately: see docs/clusters/verify-snapshots.md";
+    ];
+    let problem = Problem::new(Kind::RestorePartlyChecked, &name, &what, &condition.message, next);
+    Some(Problem { severity: Severity::Notice.into(), ..problem })
 }
 
 fn etcd_majority(cluster: &Cluster) -> Option<Problem> {

@@ -67,6 +67,7 @@ fn of_kind(kind: Kind) -> &'static str {
         }
         Kind::UserBindingsOutdated => "revoked users may keep kubectl access for up to 1 hour, and new users lack it",
         Kind::EtcdInOneDomain => "etcd loses quorum if that domain fails",
+        Kind::RestorePartlyChecked => "nothing shows that a restore brings these resources back",
         Kind::StalePki => "a control plane that joins would get the outdated keys",
         Kind::CertificatesExpiring => "once a CA has expired, the certificates that it signed are rejected",
         Kind::CredentialsExpiring => "after its expiry, no machine can join that cluster",

@@ -66,10 +66,10 @@ fn of_result(drill: &Drill) -> Condition {
     let (found, unchecked) = findings(drill);
     let (number, day) = (drill.snapshot, date(drill.ended_ms));
     let condition = match (drill.has_passed, unchecked.is_empty()) {
-        (false, _) => Condition::new(False, "Failed", format!("snapshot {number} failed its drill on {day}: {found}")),
+        (false, _) => Condition::new(False, "Failed", format!("snapshot {number} failed its drill on {day}. {found}")),
         (true, true) => Condition::new(True, "Passed", format!("snapshot {number} passed on {day}")),
         (true, false) => {
-            let message = format!("snapshot {number} passed on {day}; not checked: {unchecked}");
+            let message = format!("snapshot {number} passed on {day}, but not all was checked. {unchecked}");
             Condition::new(True, "PartlyChecked", message)
         }
     };
@@ -78,7 +78,7 @@ fn of_result(drill: &Drill) -> Condition {
 
 /// Returns [`Drill::findings`], marked as the words of a machine.
 pub(super) fn findings(drill: &Drill) -> (String, String) {
-    let quote = |text: &str| if text.is_empty() { String::new() } else { claim::quote("", text) };
+    let quote = |text: &str| if text.is_empty() { String::new() } else { claim::reported(text) };
     let (found, unchecked) = drill.findings();
     (quote(found), quote(unchecked))
 }

@@ -68,6 +68,7 @@ mod sealed;
 mod secrets;
 mod single_sign_on;
 mod single_use;
+mod snapshot_drills;
 mod snapshots;
 mod stock_clients;
 mod storage_gates;

@@ -43,7 +43,7 @@ fn drill_result(drill: &RestoreDrill) -> String {
     match (drill.passed, drill.unchecked.as_str()) {
         (false, _) => "failed".to_owned(),
         (true, "") => "passed".to_owned(),
-        (true, unchecked) => format!("passed, not checked: {unchecked}"),
+        (true, unchecked) => format!("passed, but not all was checked. {unchecked}"),
     }
 }
 
@@ -51,7 +51,7 @@ fn drill_result(drill: &RestoreDrill) -> String {
 pub(crate) fn drill_of(snapshot: &EtcdSnapshot) -> String {
     match &snapshot.drill {
         Some(drill) if drill.passed => drill_result(drill),
-        Some(drill) => format!("FAILED: {}", drill.message),
+        Some(drill) => format!("failed. {}", drill.message),
         None => "none for this snapshot".to_owned(),
     }
 }

@@ -218,8 +218,8 @@ impl Model {
         let can_start = |job: &&Job| job.kind != JobKind::WaitReady || (machine.is_ready() && self.world.api_is_up);
         let next = self.instructions(at).find(can_start).filter(|_| machine.is_connected() && machine.task.is_none());
         let Some((job, attempt)) = next.cloned().zip(self.node(at).map(|node| node.attempt)) else { return };
-        let can_fail =
-            !job.kind.prepares_update() && !matches!(job.kind, JobKind::TakeSnapshot | JobKind::PreparePatch);
+        let can_fail = !job.kind.prepares_update()
+            && !matches!(job.kind, JobKind::TakeSnapshot | JobKind::PreparePatch | JobKind::RunSnapshotCopy);
         let fails = can_fail && self.machines[at].faults.remove(&Fault::FailingJob);
         let outcome = match if fails { Err("an injected fault".to_owned()) } else { self.execute(at, &job) } {
             Ok(()) => JobOutcome::Succeeded {

@@ -209,6 +209,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::LoseCa(control_plane)],
         vec![Op::ExpireKubelet(worker)],
         vec![Op::RestoreCluster(0)],
+        vec![Op::Drill],
         vec![Op::Inject(control_plane, Fault::PoweredOff), Op::RestoreCluster(0)],
         vec![Op::Pause],
         vec![Op::Resume],
