@@ -7,6 +7,7 @@ pub mod etcd;
 pub(crate) mod files;
 pub mod kubelet_signer;
 mod machine;
+pub(crate) mod open_copy;
 pub(crate) mod snapshot_copy;
 pub(crate) mod upload;
 

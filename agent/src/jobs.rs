@@ -40,6 +40,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::clients::files::FileSource;
 use crate::clients::kubelet_signer::KubeletSigner;
+use crate::clients::open_copy::{CopyApi, OpenCopy};
 use crate::clients::upload::Upload;
 use crate::instruction::{JobKind, Key, Mode, Payload};
 use crate::preflight::Preflight;
@@ -115,13 +116,34 @@ pub struct JobReporter {
     upload: Option<Arc<Upload>>,
     signer: Option<Arc<dyn KubeletSigner>>,
     file_source: Option<Arc<dyn FileSource>>,
+    open_copy: OpenCopy,
 }
 
 impl JobReporter {
     /// Creates the reporter for the job `key` and starts measuring the job's elapsed time.
     pub fn new(key: Key, events: mpsc::Sender<JobEvent>) -> Self {
         let (phase, _) = watch::channel(String::new());
-        Self { key, started_at: Instant::now(), phase, events, upload: None, signer: None, file_source: None }
+        Self {
+            key,
+            started_at: Instant::now(),
+            phase,
+            events,
+            upload: None,
+            signer: None,
+            file_source: None,
+            open_copy: OpenCopy::default(),
+        }
+    }
+
+    /// Adds the source of the requests for a job that keeps the copy of a snapshot open.
+    pub(crate) fn with_open_copy(self, open_copy: OpenCopy) -> Self {
+        Self { open_copy, ..self }
+    }
+
+    /// Answers a user's requests with `api` until they cease or the copy expires, and returns the job's summary.
+    pub(crate) async fn hold_open(&self, api: &dyn CopyApi) -> String {
+        self.progress(Progress::Phase("open".to_owned()));
+        self.open_copy.hold(&self.key.step, api).await.to_owned()
     }
 
     /// Adds the server connection for a job that uploads or downloads an etcd snapshot.

@@ -42,7 +42,7 @@ const BOXED: [&str; 8] = [
 
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
-const SECRET: [&str; 25] = [
+const SECRET: [&str; 26] = [
     ".muster.enrolment.v1.Authorization",
     ".muster.enrolment.v1.AuthorizationCode",
     ".muster.enrolment.v1.SignInRequest",
@@ -63,6 +63,7 @@ const SECRET: [&str; 25] = [
     ".muster.admin.v1.CreateServerTokenRequest",
     ".muster.admin.v1.DashboardLink",
     ".muster.admin.v1.EtcdSnapshotPart",
+    ".muster.admin.v1.SnapshotResourcePart",
     ".etcdserverpb.KeyValue",
     ".etcdserverpb.RangeResponse",
     ".etcdserverpb.SnapshotResponse",

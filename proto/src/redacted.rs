@@ -35,6 +35,7 @@ redact!(
     crate::admin::v1::CreateServerTokenRequest,
     crate::admin::v1::DashboardLink,
     crate::admin::v1::EtcdSnapshotPart,
+    crate::admin::v1::SnapshotResourcePart,
     crate::etcd::KeyValue,
     crate::etcd::RangeResponse,
     crate::etcd::SnapshotResponse,

@@ -394,6 +394,23 @@ def restore_fleet(world, step):
             world.lab.call("restore_servers", file)
 
 
+@action(weight=0.7, kinds=["snapshot-open"])
+def open_snapshot(world, step):
+    """Keep a snapshot open until the command is killed. Other work may end it earlier, and the convergence needs its operation to end."""
+    file = f"/root/snapshot-{next(world.numbers)}.kubeconfig"
+    script = f"""for _ in $(seq 40); do [ -e {file} ] || sleep 1; done
+        kubectl --kubeconfig {file} --request-timeout 10s create namespace written"""
+
+    def write():
+        if world.lab.on("s1", script, check=False).code == 0:
+            world.violate("exit code 0", "an open snapshot has accepted a write")
+
+    world.command("cluster", "snapshot", "take", CLUSTER, limit=60)
+    if world.has_kubernetes:
+        world.spawn(write)
+    world.command("cluster", "snapshot", "open", CLUSTER, file, limit=step.kill_after or 50)
+
+
 @action(weight=0.7, kinds=["restore"])
 def restore_cluster(world, step):
     """Return the cluster to a new snapshot. Later writes may then be lost, and the control plane stops."""

@@ -8,6 +8,7 @@ mod containers;
 mod credentials;
 mod flags;
 mod limits;
+mod open;
 mod start;
 mod verify;
 
@@ -150,8 +151,7 @@ impl SnapshotCopy<'_> {
     async fn serve(&self) -> Result<String, CopyError> {
         match self.argument.purpose {
             CopyPurpose::Drill => Box::pin(self.drill()).await,
-
-            CopyPurpose::Open => Box::pin(self.drill()).await,
+            CopyPurpose::Open => Box::pin(self.open()).await,
         }
     }
 

@@ -147,6 +147,7 @@ impl Session {
         let signer = needs_signer.then(|| self.upload()).flatten();
         let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
         let reporter = reporter.with_file_source(self.file_source());
+        let reporter = reporter.with_open_copy(self.tunnels.open_copy.clone());
         let settings = self.agent.settings.clone();
         let work = async move {
             let outcome = match kind {

@@ -14,6 +14,7 @@ use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_proto::tunnel::{self, Tunnel};
 use muster_trust::Peer;
 use rustls::ClientConfig;
+use tokio::io::DuplexStream;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -25,8 +26,8 @@ use super::backoff::{backoff_delay, random_byte};
 use super::error::{Error, LinkError};
 use super::{Session, link};
 use crate::clients::connection;
+use crate::clients::open_copy::OpenCopy;
 use crate::executor::Executor;
-use crate::jobs::kubeadm::Kubeadm;
 use crate::url::ServerUrl;
 
 /// The maximum number of connections that servers may tunnel through this agent at once. At this
@@ -36,7 +37,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// The maximum number of connection attempts to reach one specific server behind a load balancer or
 /// shared DNS name, before backing off.
 const DIALS_MAX: usize = 8;
-const LOG_BUFFER_BYTES: usize = 16 * 1024;
+/// The buffer of a target that the agent answers itself.
+const BUFFER_BYTES: usize = 16 * 1024;
 
 /// The tunnels through which servers reach services on this machine. Dropping this value closes
 /// them all.
@@ -45,11 +47,18 @@ pub(super) struct Tunnels {
     permits: Arc<Semaphore>,
     /// The cancellation token that closes all of a server's tunnels, by server ID.
     stops: BTreeMap<String, CancellationToken>,
+    /// Connects tunnels with the job that keeps the copy of a snapshot open.
+    pub(super) open_copy: OpenCopy,
 }
 
 impl Default for Tunnels {
     fn default() -> Self {
-        Self { offering: None, permits: Arc::new(Semaphore::new(TUNNELS_MAX)), stops: BTreeMap::new() }
+        Self {
+            offering: None,
+            permits: Arc::new(Semaphore::new(TUNNELS_MAX)),
+            stops: BTreeMap::new(),
+            open_copy: OpenCopy::default(),
+        }
     }
 }
 
@@ -70,17 +79,18 @@ impl Session {
     /// Allows the connected server to open new tunnels if `is_wanted` is set, and stops allowing it
     /// otherwise. Also closes the tunnels of servers that were removed from the fleet.
     pub(super) fn reconcile_tunnels(&mut self, is_wanted: bool) -> Result<(), Error> {
-        let Tunnels { offering, permits, stops } = &mut self.tunnels;
+        let Tunnels { offering, permits, stops, open_copy } = &mut self.tunnels;
         let removed = self.identity.removed_servers.iter().filter_map(|id| stops.get(&id.to_string()));
         removed.for_each(CancellationToken::cancel);
-        match (&self.link, &self.agent.executor) {
-            (Some(_), _) if is_wanted && offering.is_some() => {}
-            (Some(link), Executor::Kubeadm(kubeadm)) if is_wanted => {
+        match &self.link {
+            Some(_) if is_wanted && offering.is_some() => {}
+            Some(link) if is_wanted => {
                 let offer = Offer {
                     server: link.server.clone(),
                     server_id: link.number.clone(),
                     config: link::tls(&self.identity, &self.agent.keyring)?,
-                    kubeadm: kubeadm.clone(),
+                    executor: self.agent.executor.clone(),
+                    open_copy: open_copy.clone(),
                     no_etcd_tunnel: self.agent.settings.no_etcd_tunnel,
                     permits: permits.clone(),
                     stop: stops.entry(link.number.clone()).or_default().clone(),
@@ -97,7 +107,8 @@ struct Offer {
     server: ServerUrl,
     server_id: String,
     config: Arc<ClientConfig>,
-    kubeadm: Kubeadm,
+    executor: Executor,
+    open_copy: OpenCopy,
     no_etcd_tunnel: bool,
     permits: Arc<Semaphore>,
     stop: CancellationToken,
@@ -111,7 +122,8 @@ impl Offer {
             match Box::pin(self.wait_for_request()).await {
                 Ok((channel, tunnel, target)) => {
                     failures = 0;
-                    let serving = serve(self.kubeadm.clone(), self.no_etcd_tunnel, tunnel, target);
+                    let serving =
+                        serve(self.executor.clone(), self.open_copy.clone(), self.no_etcd_tunnel, tunnel, target);
                     let serving = self.stop.clone().run_until_cancelled_owned(Box::pin(serving));
                     tokio::spawn(async move {
                         serving.await;
@@ -160,9 +172,18 @@ impl Offer {
     }
 }
 
-async fn serve(kubeadm: Kubeadm, no_etcd_tunnel: bool, tunnel: Tunnel, target: TunnelTarget) {
+async fn serve(executor: Executor, open_copy: OpenCopy, no_etcd_tunnel: bool, tunnel: Tunnel, target: TunnelTarget) {
+    if target == TunnelTarget::SnapshotCopy {
+        let (near, far) = tokio::io::duplex(BUFFER_BYTES);
+        // After an error, the server finds the response incomplete.
+        let _ = tokio::join!(tunnel.answer(Ok(near)), Box::pin(open_copy.accept(far)));
+        return;
+    }
+    let Executor::Kubeadm(kubeadm) = executor else {
+        return tunnel.answer(Err::<DuplexStream, _>("this machine is simulated".to_owned())).await;
+    };
     if target == TunnelTarget::UnitLog {
-        let (near, far) = tokio::io::duplex(LOG_BUFFER_BYTES);
+        let (near, far) = tokio::io::duplex(BUFFER_BYTES);
         // An error means that the server has gone.
         let _ = tokio::join!(tunnel.answer(Ok(near)), Box::pin(unit_log::serve(kubeadm.host.as_ref(), far)));
         return;

@@ -55,6 +55,7 @@ pub mod labelling;
 pub mod maintenance;
 pub mod names;
 pub mod naming;
+pub mod open_snapshot;
 pub mod release;
 pub mod requirements;
 pub mod restore;

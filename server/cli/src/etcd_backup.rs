@@ -1,6 +1,7 @@
 //! `muster cluster snapshot`: takes, lists, verifies, pins and exports etcd snapshots.
 
 pub(crate) mod args;
+mod open;
 pub mod output;
 mod several;
 
@@ -10,7 +11,7 @@ use std::path::Path;
 
 use muster_proto::admin::v1::{
     Cluster, DrillEtcdSnapshotRequest, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest,
-    PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,
+    OpenEtcdSnapshotRequest, PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,
 };
 use muster_secrets::backup::Encryptor;
 
@@ -64,6 +65,11 @@ pub(super) async fn run(
         SnapshotCommand::Unpin { name, number } => {
             let request = PinEtcdSnapshotRequest { request_id: request_id(), cluster: name, number, unpin: true };
             pin(request, session, console).await
+        }
+        SnapshotCommand::Open { name, file, number } => {
+            let number = number.unwrap_or_default();
+            let request = OpenEtcdSnapshotRequest { request_id: request_id(), cluster: name, number };
+            Box::pin(open::run(&request, &file, session, console)).await
         }
         SnapshotCommand::Export { name, file, number, key } => {
             let request = ExportEtcdSnapshotRequest { cluster: name, number: number.unwrap_or_default() };

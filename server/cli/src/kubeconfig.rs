@@ -3,7 +3,7 @@
 
 pub(crate) mod args;
 mod credential;
-mod file;
+pub(crate) mod file;
 
 use std::path::Path;
 use std::time::Duration;

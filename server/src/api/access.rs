@@ -59,6 +59,9 @@ const USER_RPCS: &[(&str, UserRole, Reach, Cost, &str)] = &[
     (CLUSTERS, Admin, Own, Change, "UpgradeCluster PauseMaintenance ResumeMaintenance RotateClusterCa"),
     (CLUSTERS, Admin, Own, Inspection, "TakeEtcdSnapshot ExportEtcdSnapshot RestoreCluster"),
     (CLUSTERS, Admin, Own, Inspection, "PlanUpgrade PlanCaRotation"),
+    (CLUSTERS, Admin, Own, Change, "OpenEtcdSnapshot"),
+    // Only the user whose OpenEtcdSnapshot was audited may read the copy.
+    (CLUSTERS, Admin, Own, Stream, "GetSnapshotResource"),
     (CLUSTERS, Admin, Fleet, Apply, "CreateCluster ImportCluster"),
     (NODES, Viewer, Own, Read, "ListNodes"),
     (NODES, Viewer, Own, Stream, "FollowLogs"),

@@ -53,6 +53,7 @@ muster_proto::impl_service!(
         type RestoreClusterStream = ResponseStream<RestorePlan>;
         type TakeEtcdSnapshotStream = ResponseStream<EtcdSnapshot>;
         type ExportEtcdSnapshotStream = ResponseStream<EtcdSnapshotPart>;
+        type GetSnapshotResourceStream = ResponseStream<SnapshotResourcePart>;
 
         async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
             cpu_bound(Box::pin(clusters::api::create(&self.server, request))).await
@@ -147,6 +148,17 @@ muster_proto::impl_service!(
             request: Request<TakeEtcdSnapshotRequest>,
         ) -> RpcResult<ResponseStream<EtcdSnapshot>> {
             etcd_backup::api::take(&self.server, confine(&self.server, request)?)
+        }
+
+        async fn open_etcd_snapshot(&self, request: Request<OpenEtcdSnapshotRequest>) -> RpcResult<OperationList> {
+            etcd_backup::api::open::start(&self.server, confine(&self.server, request)?).await
+        }
+
+        async fn get_snapshot_resource(
+            &self,
+            request: Request<GetSnapshotResourceRequest>,
+        ) -> RpcResult<ResponseStream<SnapshotResourcePart>> {
+            etcd_backup::api::open::get(&self.server, request).await
         }
 
         async fn export_etcd_snapshot(

@@ -1,6 +1,8 @@
 //! RPCs that take, pin, export and download etcd snapshots, and accept etcd's data. Transfers run inside the
 //! response stream, because they can exceed the RPC timeout.
 
+pub(crate) mod open;
+
 use muster_proto::admin::v1::{
     Cluster, DrillEtcdSnapshotRequest, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, MaintenanceRequest,
     OperationList, PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,

@@ -117,7 +117,7 @@ pub(crate) fn response(server: &Server, request: &StateRequest) -> Response<Oper
 
 /// Resolves an ID within `scope`. The read is linearizable, because another server may have just
 /// started or retried the operation.
-async fn find(server: &Server, scope: UserScope, id: &str) -> Result<u64, Status> {
+pub(crate) async fn find(server: &Server, scope: UserScope, id: &str) -> Result<u64, Status> {
     let number = id.strip_prefix("op-").and_then(|number| number.parse().ok());
     let find = |state: &State| Some(state.operation(number?).filter(|it| scope.includes(Some(&it.cluster)))?.number);
     server.store.linearizable_read(find).await.map_err(|error| read_status(&error))?.ok_or_else(|| not_found(id))

@@ -128,6 +128,7 @@ pub use crate::servers::commands::record_server::RecordServer;
 pub use crate::servers::commands::request_server::RequestServer;
 pub use crate::servers::commands::request_server::ServerRequested;
 pub use crate::snapshot_copy::commands::StartDrill;
+pub use crate::snapshot_copy::commands::open::OpenSnapshot;
 pub use crate::users::commands::AddUser;
 pub use crate::users::commands::ReleaseClusterCertificate;
 pub use crate::users::commands::RenewUser;
@@ -434,4 +435,5 @@ commands! {
     AdvancePower: Spares, NoGrant -> (),
     RotateClusterCa: Spares, NoGrant -> (),
     StartDrill: Spares, NoGrant -> (),
+    OpenSnapshot: Spares, NoGrant -> (),
 }

@@ -65,6 +65,8 @@ pub enum Kind {
     Defragmentation,
     /// The start of etcd and an API server on a stored snapshot, and the listing of every resource.
     RestoreDrill,
+    /// The start of etcd and an API server on a stored snapshot, which its requester then reads.
+    SnapshotOpen,
 }
 
 impl Kind {
@@ -80,7 +82,7 @@ impl Kind {
             Self::KubeletRestart => const { &[observed(Job(JobKind::RestartKubelet))] },
             Self::AgentUpgrade => const { &[observed(Job(JobKind::UpgradeAgent))] },
             Self::Defragmentation => const { &[observed(Job(JobKind::DefragmentEtcd))] },
-            Self::RestoreDrill => const { &[observed(Job(JobKind::RunSnapshotCopy))] },
+            Self::RestoreDrill | Self::SnapshotOpen => const { &[observed(Job(JobKind::RunSnapshotCopy))] },
             Self::Patch => const { &[observed(Job(JobKind::PreparePatch)), observed(Cycle(JobKind::Patch))] },
             Self::Upgrade | Self::ConfigurationChange | Self::CaRotation => &[],
             Self::Drain | Self::Reboot | Self::Uncordon | Self::Removal | Self::Replacement => &[],

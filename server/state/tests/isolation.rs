@@ -128,6 +128,7 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         ControlMaintenance { cluster: cluster(), action: MaintenanceAction::Pause }.into(),
         AcceptEtcdData { cluster: cluster() }.into(),
         crate::snapshots::pin(1).into(),
+        muster_state::command::OpenSnapshot { cluster: cluster(), number: 1 }.into(),
         world::token("new", "c1", "workers", None, 1).into(),
         RevokeToken { id: "t-pending".into() }.into(),
         RenewEnrolmentToken { id: "t-pending".into(), ttl_ms: 2 * DAY_MS }.into(),

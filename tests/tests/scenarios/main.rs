@@ -47,6 +47,7 @@ mod manual;
 mod many_clusters;
 mod membership;
 mod monitoring;
+mod open_snapshot;
 mod operations;
 mod order;
 mod packages;

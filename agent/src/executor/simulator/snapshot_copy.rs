@@ -6,16 +6,34 @@
 use std::time::Duration;
 
 use muster_model::JobArgument;
-use muster_model::snapshot_copy::drill_summary;
+use muster_model::open_snapshot::Query;
+use muster_model::snapshot_copy::{CopyPurpose, drill_summary};
 use tokio::time::sleep;
+use tonic::body::Body;
+use tonic::codegen::http::{Response, StatusCode};
 
 use super::{SimulatedMachine as _, Simulator};
+use crate::clients::open_copy::CopyApi;
 use crate::jobs::snapshot_copy::CopyError;
 use crate::jobs::{Job, JobReporter, done, etcd_backup};
 use crate::report::JobResult;
 
 /// The interval between checks whether the fault `CopyHangs` has been removed.
 const HANG_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The API server of a simulated copy, which has a version and no objects.
+struct EmptyApi;
+
+#[async_trait::async_trait]
+impl CopyApi for EmptyApi {
+    async fn answer(&self, query: &Query) -> Result<Response<Body>, String> {
+        let (status, body) = match query.path.split('?').next() {
+            Some("/version") => (StatusCode::OK, r#"{"gitVersion":"v0.0.0-simulated"}"#),
+            _ => (StatusCode::NOT_FOUND, "a simulated snapshot has no objects"),
+        };
+        Response::builder().status(status).body(Body::new(body.to_owned())).map_err(|error| error.to_string())
+    }
+}
 
 impl Simulator {
     /// Simulates a `run-snapshot-copy` job.
@@ -43,6 +61,9 @@ impl Simulator {
         }
         if self.has_fault("CopyFails") {
             return Err(CopyError::Failed("simulated: cannot list secrets: no matching prefix found".to_owned()));
+        }
+        if matches!(&job.argument, JobArgument::SnapshotCopy(copy) if copy.purpose == CopyPurpose::Open) {
+            return Ok(Box::pin(reporter.hold_open(&EmptyApi)).await);
         }
         let unchecked = Vec::from_iter(self.has_fault("CopyLacksKms").then(|| "secrets (KMS)".to_owned()));
         Ok(drill_summary("simulated: verified the download", &unchecked))

@@ -38,7 +38,7 @@ impl Kubeadm {
                 };
                 return Ok(Either::Right(tokio::io::join(Cursor::new(report), tokio::io::sink())));
             }
-            TunnelTarget::Unspecified | TunnelTarget::UnitLog => {
+            TunnelTarget::Unspecified | TunnelTarget::UnitLog | TunnelTarget::SnapshotCopy => {
                 return Err("this agent does not know the tunnel's target".to_owned());
             }
         };

@@ -236,6 +236,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
             named(name, TABLE)
         }
         ClusterCommand::Snapshot(SnapshotCommand::Drill { name, .. }) => named(name, NAMED),
+        ClusterCommand::Snapshot(SnapshotCommand::Open { name, .. }) => named(name, NAMED),
         ClusterCommand::Snapshot(SnapshotCommand::Export { name, .. }) => named(name, NAMED),
     }
 }

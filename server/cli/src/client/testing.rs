@@ -36,6 +36,7 @@ muster_proto::impl_service!(
         type RestoreClusterStream = Items<RestorePlan>;
         type TakeEtcdSnapshotStream = Items<EtcdSnapshot>;
         type ExportEtcdSnapshotStream = Items<EtcdSnapshotPart>;
+        type GetSnapshotResourceStream = Items<SnapshotResourcePart>;
 
         async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
             let mut world = self.begin_call()?;
@@ -169,6 +170,17 @@ muster_proto::impl_service!(
         }
 
         async fn take_etcd_snapshot(&self, _: Request<TakeEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshot>> {
+            Err(Refusal::unimplemented("covered by scenario tests"))
+        }
+
+        async fn open_etcd_snapshot(&self, _: Request<OpenEtcdSnapshotRequest>) -> RpcResult<OperationList> {
+            Err(Refusal::unimplemented("covered by scenario tests"))
+        }
+
+        async fn get_snapshot_resource(
+            &self,
+            _: Request<GetSnapshotResourceRequest>,
+        ) -> RpcResult<Items<SnapshotResourcePart>> {
             Err(Refusal::unimplemented("covered by scenario tests"))
         }
 

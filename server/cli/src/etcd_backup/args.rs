@@ -50,6 +50,19 @@ pub enum SnapshotCommand {
         /// Snapshot number
         number: u64,
     },
+    /// Open a read-only copy of a snapshot for kubectl
+    ///
+    /// A control plane runs the copy apart from the live cluster. The kubeconfig works while this command runs, for at
+    /// most an hour. Ctrl-C deletes the copy and the kubeconfig.
+    Open {
+        /// Cluster name or ID
+        name: String,
+        /// Kubeconfig to create (mode 0600)
+        file: PathBuf,
+        /// Snapshot number [default: the newest that is not suspect]
+        #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+        number: Option<u64>,
+    },
     /// Export a snapshot, with its keys and configuration, for a manual restore
     ///
     /// The archive is unencrypted, unless --key-file or --passphrase-file encrypts it with age.

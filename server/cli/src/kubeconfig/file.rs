@@ -95,7 +95,7 @@ fn merged(text: &str, own: &Value) -> Option<Value> {
 }
 
 /// Serialises a kubeconfig as YAML, with long values on one line as kubectl writes them.
-pub(super) fn yaml(config: &Value) -> Result<String, Failure> {
+pub(crate) fn yaml(config: &Value) -> Result<String, Failure> {
     let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
     serde_saphyr::to_string_with_options(config, options).map_err(|error| Failure::new(Exit::Failed, error.to_string()))
 }

@@ -1,7 +1,7 @@
 //! Restore drills: only an answer about the snapshot is a result, and no other work waits for one.
 
 use muster_state::{
-    command::{JobOutcome, Report, StartDrill, SubmitJob},
+    command::{JobOutcome, OpenSnapshot, Report, StartDrill, SubmitJob},
     operation::Kind,
     record::{Job, Outcome},
 };
@@ -81,4 +81,22 @@ fn only_the_node_that_runs_the_copy_may_download_its_snapshot() {
     assert_eq!(downloaders(&model), [node]);
     model.run_op(Op::Settle);
     assert!(downloaders(&model).is_empty());
+}
+
+#[test]
+fn open_snapshot_ends_a_drill_on_its_node_and_is_neither_shared_nor_a_result() {
+    let mut model = Model::after(&[Op::Snapshot, Op::Settle]);
+    let node = model.run_to_copy().node;
+    // The other control planes cannot take the copy.
+    for other in model.world.state.nodes.values_mut().filter(|it| it.id != node && it.is_control_plane()) {
+        other.job_kinds = Default::default();
+    }
+    model.request(OpenSnapshot { cluster: model.world.cluster.clone(), number: 0 }, |_| ());
+    assert!(matches!(model.drill_outcome(), Some(Outcome::Aborted(_))), "{}", model.describe());
+    model.run_op(Op::OpenSnapshot);
+    assert!(model.last_refusal.contains("already has an open snapshot"), "{}", model.describe());
+    model.run_op(Op::Settle);
+    let last = model.world.state.operations[&model.world.cluster].iter().rfind(|it| it.kind == Kind::SnapshotOpen);
+    assert!(matches!(last.unwrap().outcome, Some(Outcome::Succeeded(_))), "{}", model.describe());
+    assert_eq!(model.has_passed_drill(), None);
 }

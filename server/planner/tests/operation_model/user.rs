@@ -17,8 +17,8 @@ use muster_state::{
     NewFleet,
     command::{
         AcceptEtcdData, AddArtifact, CancelOperation, ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction,
-        RecordServer, RecordSnapshotCopies, RemoveEtcdMember, RemoveNode, RenewCertificates, RestoreCluster, RetryNode,
-        RetryOperation, StartRemoval, StartRollout, UpdateCluster, UpgradeAgents, WipeDisk,
+        OpenSnapshot, RecordServer, RecordSnapshotCopies, RemoveEtcdMember, RemoveNode, RenewCertificates,
+        RestoreCluster, RetryNode, RetryOperation, StartRemoval, StartRollout, UpdateCluster, UpgradeAgents, WipeDisk,
     },
     maintenance::record::Purpose,
     record::ServerUrls,
@@ -134,6 +134,8 @@ pub(super) enum Op {
     /// Applies a file that lists a worker in [`OTHER_POOL`].
     Move(usize),
     Snapshot,
+    /// Opens the newest snapshot for a user.
+    OpenSnapshot,
     RestoreCluster(usize),
     /// Returns etcd to a snapshot that the API servers can read, without telling Muster.
     RestoreByHand(usize),
@@ -208,6 +210,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::Age(None, Certificates::Expired)],
         vec![Op::LoseCa(control_plane)],
         vec![Op::ExpireKubelet(worker)],
+        vec![Op::OpenSnapshot],
         vec![Op::RestoreCluster(0)],
         vec![Op::Drill],
         vec![Op::Inject(control_plane, Fault::PoweredOff), Op::RestoreCluster(0)],
@@ -343,6 +346,7 @@ impl Model {
             Op::RestoreCluster(age) => {
                 self.restore_cluster(pick(&self.cluster().snapshots.kept, age).map_or(0, |it| it.number))
             }
+            Op::OpenSnapshot => self.request(OpenSnapshot { cluster, number: 0 }, |_| ()),
             Op::RestoreByHand(age) => self.restore_by_hand(age),
             Op::ChangeData if !self.world.api_is_up || self.memory.is_restoring => {}
             Op::ChangeData => (self.data.uid, self.memory.has_changed_data) = (self.next_serial(), true),

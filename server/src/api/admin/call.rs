@@ -58,6 +58,7 @@ impl_mutating_request!(
     MaintenanceRequest,
     PinEtcdSnapshotRequest,
     DrillEtcdSnapshotRequest,
+    OpenEtcdSnapshotRequest,
     MaintainNodesRequest,
     UpgradeAgentsRequest,
     ApproveNodeRequest,

@@ -110,6 +110,7 @@ names! {
     RemoveEtcdMemberRequest { cluster: cluster }
     IssueClusterCertificateRequest { cluster: cluster }
     TakeEtcdSnapshotRequest { cluster: cluster, node: node_filter }
+    OpenEtcdSnapshotRequest { cluster: cluster }
     ExportEtcdSnapshotRequest { cluster: cluster }
     PinEtcdSnapshotRequest { cluster: cluster }
     DrillEtcdSnapshotRequest { cluster: cluster }

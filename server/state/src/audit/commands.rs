@@ -123,6 +123,7 @@ impl Action {
             }
             Command::AcceptEtcdData(it) => msg::cluster(&cluster(&it.cluster)),
             Command::StartDrill(it) => msg::restore_drill_of(&cluster(&it.cluster)),
+            Command::OpenSnapshot(it) => it.describe(state, &cluster(&it.cluster).to_message()),
             Command::PinSnapshot(it) if it.pinned => msg::snapshot_pin(&it.number, &cluster(&it.cluster)),
             Command::PinSnapshot(it) => msg::snapshot_unpin(&it.number, &cluster(&it.cluster)),
             Command::RestoreCluster(it) => it.describe(&cluster(&it.cluster)),

@@ -5,6 +5,7 @@ pub mod observation;
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use muster_model::snapshot_copy::CopyPurpose;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -421,9 +422,10 @@ impl Node {
             && !self.simulated
     }
 
-    /// Checks whether the node's agent should keep a tunnel ready, for its cluster or for its logs.
+    /// Checks whether the node's agent should keep a tunnel ready, for its cluster, its logs or an open snapshot.
     pub fn wants_tunnel(&self) -> bool {
-        self.may_tunnel() || (self.serves_logs && self.has_verified_key() && self.locked.is_none())
+        let serves_copy = self.copy_job().is_some_and(|(_, copy)| copy.purpose == CopyPurpose::Open);
+        self.may_tunnel() || ((self.serves_logs || serves_copy) && self.has_verified_key() && self.locked.is_none())
     }
 
     /// Checks whether the node's agent is connected and may proxy connections from the Muster

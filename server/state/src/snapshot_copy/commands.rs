@@ -1,5 +1,7 @@
 //! Starts restore drills and other copies of snapshots, and records how they end.
 
+pub(crate) mod open;
+
 use muster_model::{
     Cause, JobArgument,
     maintenance::{drain::DrainOptions, upgrade},

@@ -11,4 +11,7 @@ messages! {
     copy_preempted(job, node) = "ended early, because {node} got the job {job}";
     copy_lost_its_node(node) = "ended early, because {node} is no longer available";
     restore_drill_of(cluster) = "restore drill of cluster {cluster}";
+    copy_of_snapshot(number, cluster) = "copy of etcd snapshot {number} of cluster {cluster}";
+    snapshot_already_open(operation) =
+        "already has an open snapshot: end its command, or run `muster operation cancel {operation}`";
 }

@@ -56,6 +56,7 @@ impl State {
             Command::AcceptEtcdData(it) => cluster(&it.cluster),
             Command::PinSnapshot(it) => cluster(&it.cluster),
             Command::StartDrill(it) => cluster(&it.cluster),
+            Command::OpenSnapshot(it) => cluster(&it.cluster),
             Command::RequestPower(it) => cluster(&it.cluster) && !it.trusts_boot_network,
             Command::ReleaseLock(it) => cluster(&it.cluster),
             Command::CreateEnrolmentToken(it) => cluster(&it.cluster),
