@@ -117,6 +117,7 @@ pub struct JobReporter {
     signer: Option<Arc<dyn KubeletSigner>>,
     file_source: Option<Arc<dyn FileSource>>,
     open_copy: OpenCopy,
+    preemption: CancellationToken,
 }
 
 impl JobReporter {
@@ -132,6 +133,7 @@ impl JobReporter {
             signer: None,
             file_source: None,
             open_copy: OpenCopy::default(),
+            preemption: CancellationToken::new(),
         }
     }
 
@@ -144,6 +146,16 @@ impl JobReporter {
     pub(crate) async fn hold_open(&self, api: &dyn CopyApi) -> String {
         self.progress(Progress::Phase("open".to_owned()));
         self.open_copy.hold(&self.key.step, api).await.to_owned()
+    }
+
+    /// Returns the token that the session cancels once other work waits for this job.
+    pub(crate) fn preemption(&self) -> CancellationToken {
+        self.preemption.clone()
+    }
+
+    /// Waits until the job must end its optional work, because it was withdrawn or another job waits for it.
+    pub(crate) async fn preempted(&self) {
+        self.preemption.cancelled().await;
     }
 
     /// Adds the server connection for a job that uploads or downloads an etcd snapshot.

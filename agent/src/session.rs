@@ -127,6 +127,8 @@ struct Session {
     tasks: TaskTracker,
     /// The cancellation tokens of the running jobs.
     stops: BTreeMap<Key, CancellationToken>,
+    /// The last `prepare-update` job, and the token that ends its trial start.
+    preemptible: Option<(Key, CancellationToken)>,
     /// The decrypted input (such as files and secrets) of a job that has not started yet.
     opened: Option<(Key, Payload)>,
     lines: link::Lines,
@@ -181,6 +183,7 @@ impl Session {
             events: mpsc::channel(8),
             tasks: TaskTracker::new(),
             stops: BTreeMap::new(),
+            preemptible: None,
             opened: None,
             lines: link::Lines::default(),
             kubelet: kubelet::KubeletWatch::default(),

@@ -164,6 +164,6 @@ messages! {
     Target => UpdateTarget {
         version, files, package_repository, etcd_tag, generation, overwrite_drift, control_plane, first, patches,
         excluded, imported, ignored_checks, software, replace_runtime_config, image_repository, cleared_keys, force,
-        probe, images, patch
+        probe, images, patch, trial_start
     }
 }

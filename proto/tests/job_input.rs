@@ -41,6 +41,7 @@ fn arguments(number: u64) -> Vec<(JobKind, JobArgument)> {
         excluded: vec![Addon::Dns, Addon::Proxy],
         cleared_keys: vec![Key { name: "one".into(), except: vec!["events".into()], ..Key::default() }],
         probe: true,
+        trial_start: true,
         patch: Some(Patch { updates: OsUpdates::Security, packages: vec!["a:all=1".into()], ..Patch::default() }),
         ..Target::default()
     };

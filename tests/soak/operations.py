@@ -15,6 +15,8 @@ from .world import PATIENCE, eventually
 LOST_DISK = "the disk is lost"
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 KUBELET_START = "systemctl show --property InvocationID --value kubelet"
+# The API server of a snapshot's copy has a network namespace of its own.
+LIVE_API_SERVER = "pgrep --ns 1 --nslist net --list-full --exact kube-apiserver"
 # Seconds for which a check waits for an answer. The effect itself must be there when the command ends.
 ANSWER = 20
 # Seconds for which a cautious user keeps a cluster paused after the faults have ended.
@@ -171,7 +173,7 @@ def configure_kubelets(world, step):
 @action(kinds=["configuration-change"])
 def configure_api_servers(world, step):
     minutes = 60 + next(world.numbers)
-    script = "pgrep --list-full --exact kube-apiserver | grep -oP -- '--event-ttl=\\K[0-9]+' || pgrep --exact kube-apiserver >/dev/null"
+    script = f"{LIVE_API_SERVER} | grep -oP -- '--event-ttl=\\K[0-9]+' || {LIVE_API_SERVER} >/dev/null"
     if apply(world, step, f'flag("apiServer"; "event-ttl"; "{minutes}m")'):
         has_value = lambda it: int(world.lab.on(it, script).stdout or 0) >= minutes
         verify_real(world, step, f"its API server has --event-ttl={minutes}m", has_value, members(world, CONTROL_PLANES))
@@ -196,6 +198,25 @@ def harmful_setting(world, step):
             verify(world, step, "its Pods reach DNS and Services", works, WORKERS)
         hold(world, step)
         apply(world, step, f'pool("worker"; del({path}))')
+
+
+@action(weight=0.7, kinds=["configuration-change"], needs_kubernetes=True)
+def rejected_flag(world, step):
+    """Apply a flag that the API server rejects, and take it back later. A trial start that fails must precede any restart."""
+    plugin = f"NoSuchPlugin{next(world.numbers)}X"
+    # Other work may end the trial start. The first control plane then fails, and rolls back.
+    with world.during("fault", ["settings"], f"the admission plugin {plugin}"):
+        apply(world, step, f'flag("apiServer"; "disable-admission-plugins"; "{plugin}")')
+        with contextlib.suppress(Unknown):
+            events = world.lab.muster_json("events").get("items", [])
+            failures = sorted((it["at"], it["message"]) for it in events if f'{plugin}" is unknown' in it.get("message", "").replace("\\", ""))
+            if failures and "failed its trial start" in failures[0][1]:
+                logs = f"find /var/log/pods -path '*_kube-apiserver-*' -type f ! -newermt {failures[0][0]} -exec grep -ls {plugin} {{}} +"
+                for machine in CONTROL_PLANES:
+                    if world.lab.on(machine, f"{logs} || true").stdout:
+                        world.violate("trial start", f"the API server of {machine} started with {plugin} before its trial start failed")
+        hold(world, step)
+        apply(world, step, '.kubeadm.cluster.apiServer.extraArgs |= map(select(.name != "disable-admission-plugins"))')
 
 
 def existing(thing):

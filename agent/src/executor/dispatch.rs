@@ -107,6 +107,9 @@ impl Kubeadm {
             JobKind::PreparePatch | JobKind::Patch => Box::pin(self.patch(&job, reporter)).await,
             JobKind::InstallSoftware => Box::pin(self.install(&job, reporter)).await,
             JobKind::PrepareHost | JobKind::UpdateHost => Box::pin(self.update_host(&job, reporter)).await,
+            JobKind::PrepareUpdate if job.argument.update_target().is_some_and(|target| target.trial_start) => {
+                Box::pin(self.prepare_with_trial_start(&job, reporter)).await
+            }
             JobKind::CheckUpdate
             | JobKind::ImportImages
             | JobKind::PrepareImages

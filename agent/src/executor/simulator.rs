@@ -22,6 +22,7 @@ mod configuration;
 mod maintenance;
 mod restore;
 mod snapshot_copy;
+mod trial_start;
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -241,7 +242,8 @@ impl SimulatedMachine for Simulator {
             self.maintain(&job, reporter).await?;
             self.configure(&job, reporter).await
         };
-        effects.await.map_or_else(JobResult::Failed, |()| self.finish(&job))
+        let result = effects.await.map_or_else(JobResult::Failed, |()| self.finish(&job));
+        self.try_api_server(&job, reporter, result).await
     }
 }
 

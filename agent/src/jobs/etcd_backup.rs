@@ -6,6 +6,7 @@ pub(crate) mod bolt;
 mod cluster_configuration;
 mod download;
 mod files;
+mod local;
 mod salvage;
 #[cfg(feature = "simulator")]
 mod simulated;
@@ -35,6 +36,8 @@ use crate::report::{Failure, JobResult, Observations};
 use files::Files;
 
 pub(crate) use download::{Downloaded, download};
+pub(crate) use files::files_named_by;
+pub(crate) use local::take_locally;
 
 /// The machine whose etcd is copied.
 #[derive(Clone, Copy)]

@@ -10,18 +10,20 @@ mod flags;
 mod limits;
 mod open;
 mod start;
+pub(crate) mod trial_start;
 mod verify;
 
 use std::io;
 
 use muster_model::job::Effect;
+use muster_model::maintenance::trial_start::PHASE;
 use muster_model::snapshot_copy::{CopyJob, CopyPurpose};
 use muster_model::{Cause, JobArgument};
 use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::host::Host;
-use crate::instruction::Mode;
+use crate::instruction::{JobKind, Mode};
 use crate::jobs::kubeadm::{Kubeadm, Scrubber};
 use crate::jobs::{Job, JobReporter, done, etcd_backup, failed};
 use crate::report::{Failure, JobResult, Observations, Progress};
@@ -78,7 +80,6 @@ struct SnapshotCopy<'a> {
     kubeadm: &'a Kubeadm,
     job: &'a Job,
     reporter: &'a JobReporter,
-    argument: &'a CopyJob,
     runtime: &'a Runtime,
     limits: Limits,
     etcd: Container,
@@ -136,27 +137,28 @@ impl Kubeadm {
         let snapshot = snapshot.map_err(CopyError::of_download)?;
         reporter.progress(Progress::Phase("etcd".to_owned()));
         let etcd = Box::pin(start::etcd(self, runtime, reporter, &snapshot, limits)).await?;
-        let copy = SnapshotCopy { kubeadm: self, job, reporter, argument, runtime, limits, etcd };
+        let copy = SnapshotCopy { kubeadm: self, job, reporter, runtime, limits, etcd };
         tokio::select! {
             // An API server fails without its etcd.
             biased;
             error = copy.etcd.exited() => Err(error),
-            outcome = Box::pin(copy.serve()) => outcome,
+            outcome = Box::pin(copy.serve(argument.purpose)) => outcome,
         }
     }
 }
 
 impl SnapshotCopy<'_> {
     /// Does what the job was started for, and returns its summary.
-    async fn serve(&self) -> Result<String, CopyError> {
-        match self.argument.purpose {
+    async fn serve(&self, purpose: CopyPurpose) -> Result<String, CopyError> {
+        match purpose {
             CopyPurpose::Drill => Box::pin(self.drill()).await,
             CopyPurpose::Open => Box::pin(self.open()).await,
         }
     }
 
     fn phase(&self, word: &str) {
-        tracing::info!(step = %self.job.key, snapshot = self.argument.snapshot, phase = word, "snapshot copy");
+        tracing::info!(step = %self.job.key, phase = word, "snapshot copy");
+        let word = if self.job.kind == JobKind::PrepareUpdate { PHASE } else { word };
         self.reporter.progress(Progress::Phase(word.to_owned()));
     }
 }

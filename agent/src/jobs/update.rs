@@ -48,7 +48,7 @@ use muster_model::artifact::FROM_SERVERS;
 use muster_model::maintenance::upgrade::Target;
 use muster_model::release::VersionNumbers;
 use serde_json::Value;
-use tokio::sync::MutexGuard;
+use tokio::sync::{MutexGuard, SetOnce};
 use tokio::time::{Instant, sleep};
 
 use crate::clients::ClusterHost;
@@ -68,6 +68,7 @@ use crate::jobs::preflight::join_phases;
 use crate::jobs::{Job, JobReporter, failed, write_failure};
 use crate::preflight::JoinProgress;
 use crate::report::{JobResult, Observations, Progress};
+use change::Change;
 use checkpoint::KUBELET_FILES;
 use credentials::HealthBefore;
 use effects::{Goal, KubeletFiles};
@@ -103,6 +104,8 @@ pub(super) struct Upgrade<'a> {
     started_at_ms: u64,
     /// When this job last stopped the kubelet, in Unix milliseconds. 0 if it has not.
     kubelet_stopped_ms: AtomicU64,
+    /// The change to the static Pods, once `prepare-update` has planned it. A trial start waits for it.
+    pub(super) control_plane_change: SetOnce<Box<Change>>,
 }
 
 /// Checks whether a string from the server is safe to use in a path or as a command argument.
@@ -207,6 +210,7 @@ impl<'a> Upgrade<'a> {
             target,
             started_at_ms: host.unix_ms(),
             kubelet_stopped_ms: AtomicU64::new(0),
+            control_plane_change: SetOnce::new(),
         }
     }
 
@@ -264,7 +268,7 @@ impl<'a> Upgrade<'a> {
         Box::pin(self.resume_transaction()).await
     }
 
-    async fn execute(&self) -> Result<Observations, JobResult> {
+    pub(super) async fn execute(&self) -> Result<Observations, JobResult> {
         let _files = self.lock_files().await?;
         take_over(self.host).await;
         // The staging directory may belong to a failed upgrade that is retried later.
@@ -318,7 +322,9 @@ impl<'a> Upgrade<'a> {
                 Box::pin(self.plan_kubeconfigs()).await?;
                 let mut images = Vec::new();
                 for scope in Scope::of_node(self.target.control_plane) {
-                    images.extend(self.new_images(&Box::pin(self.plan_configuration(*scope)).await?));
+                    let change = Box::pin(self.plan_configuration(*scope)).await?;
+                    images.extend(self.new_images(&change));
+                    self.announce(change);
                 }
                 let observed = Box::pin(self.observe(Goal::Images(&images))).await?;
                 return Ok(observed.done(format!("generation {generation} can be applied")));
@@ -353,7 +359,9 @@ impl<'a> Upgrade<'a> {
         }
         let maps = self.config_maps().await?;
         for scope in Scope::of_node(self.target.control_plane) {
-            Box::pin(self.plan_upgrade(*scope, &maps)).await?;
+            if let Some(change) = Box::pin(self.plan_upgrade(*scope, &maps)).await? {
+                self.announce(change);
+            }
         }
         if !is_partial {
             Box::pin(self.stage_runtime(&api::text(&maps.cluster["imageRepository"]))).await?;
@@ -364,6 +372,13 @@ impl<'a> Upgrade<'a> {
         let programs = if is_partial { "kubeadm" } else { "the binaries" };
         let observed = Box::pin(self.observe(Goal::Images(&images))).await?;
         Ok(observed.done(format!("fetched {programs} and {} images for {}", images.len(), self.target.version)))
+    }
+
+    /// Passes a planned `change` of the static Pods on to the job's trial start.
+    fn announce(&self, change: Change) {
+        if change.scope == Scope::ControlPlane {
+            drop(self.control_plane_change.set(Box::new(change)));
+        }
     }
 
     /// Checks that nothing suggests a problem with the other binaries. Otherwise only their download

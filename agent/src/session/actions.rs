@@ -45,6 +45,9 @@ impl Session {
                 }
             }
         }
+        if let Some((_, preemption)) = self.preemptible.take_if(|(key, _)| self.phase.must_yield(key)) {
+            preemption.cancel();
+        }
         Ok(())
     }
 
@@ -148,6 +151,9 @@ impl Session {
         let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
         let reporter = reporter.with_file_source(self.file_source());
         let reporter = reporter.with_open_copy(self.tunnels.open_copy.clone());
+        if kind == JobKind::PrepareUpdate {
+            self.preemptible = Some((job.key.clone(), reporter.preemption()));
+        }
         let settings = self.agent.settings.clone();
         let work = async move {
             let outcome = match kind {

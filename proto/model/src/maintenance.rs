@@ -10,6 +10,7 @@ pub mod object_gate;
 pub mod order;
 pub mod patch;
 pub mod seconds;
+pub mod trial_start;
 pub mod upgrade;
 
 use serde_json::Value;

@@ -112,13 +112,21 @@ pub(crate) fn parse_releases(releases: Vec<UpgradeRelease>) -> Vec<Release> {
 }
 
 pub(crate) fn parse_options(options: Option<WireOptions>) -> Result<RolloutOptions, OperationError> {
-    let WireOptions { now, no_snapshot, overwrite_drift, allow_unknown_version, allow_quorum_loss, drain } =
-        options.unwrap_or_default();
+    let WireOptions {
+        now,
+        no_snapshot,
+        no_trial_start,
+        overwrite_drift,
+        allow_unknown_version,
+        allow_quorum_loss,
+        drain,
+    } = options.unwrap_or_default();
     let drain = super::wire::parse_drain_options(drain)?;
     Ok(RolloutOptions {
         ignores_window: now,
         skips_object_gates: now,
         no_snapshot,
+        no_trial_start,
         overwrite_drift,
         allow_unknown_version,
         allows_quorum_loss: allow_quorum_loss,

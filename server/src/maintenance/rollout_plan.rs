@@ -270,6 +270,12 @@ impl<'a> Inputs<'a> {
         }
     }
 
+    /// Returns the clause that a step gets if it includes a trial start on a control plane that `is_updated`.
+    fn trial_start(&self, is_updated: impl Fn(&Node) -> bool) -> String {
+        let host = self.state.trial_start_host(self.cluster, &self.request.options, is_updated, self.now_ms);
+        host.map(|node| format!(", with a trial start of the new API server on {}", node.label())).unwrap_or_default()
+    }
+
     fn estimator(&self) -> Estimator<'a> {
         Estimator::new(self.state, self.cluster)
     }
@@ -277,7 +283,8 @@ impl<'a> Inputs<'a> {
     fn steps(&self, release: &Release) -> Vec<Step> {
         let lacks = |node: &&Node| self.lacks(node, release);
         let estimate = |stage| self.estimator().step(TimedStep::Upgrade(stage), |node| lacks(&node));
-        let download = format!("download binaries and images from {}; no downtime", self.source(release));
+        let trial = self.trial_start(|node| self.lacks(node, release));
+        let download = format!("download binaries and images from {}{trial}; no downtime", self.source(release));
         let mut steps = vec![(download, estimate(Stage::Check) + estimate(Stage::Prepare))];
         if !self.request.options.no_snapshot {
             steps

@@ -543,6 +543,11 @@ impl WaitFormatter<'_> {
             Wait::Failed(_) | Wait::PublicationFailed | Wait::NodeAhead if is_of_rotation => {
                 fix!["fix the problem, then" => "muster cluster rotate-ca {cluster}"]
             }
+            Wait::Failed(at) if plan.nodes[at].has_failed_trial_start() => fix![
+                "correct the cluster file, then" => "muster cluster apply -f FILE";
+                "or fix the node, then" => "muster node retry {node}";
+                "--no-trial-start skips the trial start";
+            ],
             Wait::Failed(at) if has_local_changes(at) => fix![
                 "to print the lines that keep the local changes" => "muster cluster describe {cluster}";
                 "--overwrite-drift discards them";

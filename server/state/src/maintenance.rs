@@ -21,6 +21,7 @@ pub mod probe;
 pub mod record;
 pub mod recovery;
 mod reports;
+mod trial_start;
 
 use muster_model::{
     maintenance::upgrade::Inspection,

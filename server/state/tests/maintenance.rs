@@ -24,6 +24,7 @@ mod restored_records;
 mod sampling;
 mod tasks;
 mod tolerance;
+mod trial_start;
 mod update_checks;
 
 use muster_model::{

@@ -73,6 +73,7 @@ mod snapshot_drills;
 mod snapshots;
 mod stock_clients;
 mod storage_gates;
+mod trial_start;
 mod two_years;
 mod upgrade;
 mod users;

@@ -123,7 +123,7 @@ pub(super) async fn unpack(
     Ok(downloaded)
 }
 
-fn write_entries(preamble: &Preamble, directory: &Path) -> io::Result<()> {
+pub(super) fn write_entries(preamble: &Preamble, directory: &Path) -> io::Result<()> {
     let mut entries = vec![(INFO.to_owned(), 0o600, preamble.info.as_slice())];
     if !preamble.cluster_configuration.is_empty() {
         entries.push((CLUSTER_CONFIGURATION.to_owned(), 0o600, preamble.cluster_configuration.as_slice()));

@@ -18,7 +18,9 @@ use crate::jobs::configuration::{self, manifest};
 use crate::jobs::kubeadm::change_detection::KUBELET_CONFIG;
 
 /// Files by their absolute path on the host.
-pub(super) type Files = BTreeMap<String, HostFile>;
+pub(crate) type Files = BTreeMap<String, HostFile>;
+/// The mode and the content that files are about to get, by their absolute path. `None` stands for a deletion.
+pub(crate) type PlannedFiles = BTreeMap<String, Option<(u32, Zeroizing<Vec<u8>>)>>;
 
 /// The maximum size of one file in bytes. It equals the limit of a ConfigMap.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -54,7 +56,7 @@ const ENCRYPTION_FLAG: &str = "encryption-provider-config";
 /// Returns a message if a file is unreadable or too large, or if the manifest of a stacked etcd or the API
 /// server, `ca.crt` or the encryption configuration is missing.
 pub(super) fn collect(host: &dyn Host) -> Result<Files, String> {
-    let mut collector = Collector { host, files: Files::new(), bytes: 0 };
+    let mut collector = Collector { host, planned: &PlannedFiles::new(), files: Files::new(), bytes: 0 };
     let applied = configuration::applied(host).unwrap_or_default();
     let known = (PODS.map(Pod::manifest).into_iter())
         .chain(SHARED_PKI.map(|name| format!("{PKI}/{name}")))
@@ -85,6 +87,16 @@ pub(super) fn collect(host: &dyn Host) -> Result<Files, String> {
         Some(path) => Err(format!("a restore needs {path}, but it is missing or is not a regular file")),
         None => Ok(files),
     }
+}
+
+/// Reads the files that a snapshot would include for `pod`, once `host` has the `planned` files.
+///
+/// # Errors
+/// Returns a message if a file is unreadable or too large.
+pub(crate) fn files_named_by(host: &dyn Host, pod: &Value, planned: &PlannedFiles) -> Result<Files, String> {
+    let mut collector = Collector { host, planned, files: Files::new(), bytes: 0 };
+    collector.add_named_by(pod)?;
+    Ok(collector.files)
 }
 
 /// Parses the manifest of `component`. Returns null if it is missing or invalid.
@@ -157,6 +169,7 @@ fn referenced_paths(value: &Value, directory: &Path, paths: &mut Vec<String>) {
 
 struct Collector<'a> {
     host: &'a dyn Host,
+    planned: &'a PlannedFiles,
     files: Files,
     /// The total size of `files`.
     bytes: usize,
@@ -168,9 +181,11 @@ impl Collector<'_> {
         if self.files.contains_key(path) {
             return Ok(());
         }
-        let Some(file) = read(self.host, path).map_err(|error| format!("cannot read {path}: {error}"))? else {
-            return Ok(());
+        let file = match self.planned.get(path) {
+            Some(planned) => planned.clone().map(|(mode, content)| HostFile { mode, content }),
+            None => read(self.host, path).map_err(|error| format!("cannot read {path}: {error}"))?,
         };
+        let Some(file) = file else { return Ok(()) };
         self.bytes += file.content.len();
         if file.content.len() as u64 > FILE_BYTES_MAX || self.bytes > PREAMBLE_BYTES_MAX {
             return Err(format!(

@@ -33,7 +33,7 @@ const READY_PATH: &str = "/readyz?verbose&exclude=informer-sync&exclude=kms-prov
 /// The room for the API server's own writes in etcd's quota.
 const QUOTA_SPARE: u64 = 1 << 30;
 /// The live cluster's signing keys in a snapshot, relative to kubeadm's PKI directory. A copy needs none of them.
-const LIVE_KEYS: [&str; 4] = ["ca.key", "front-proxy-ca.key", "etcd/ca.key", "sa.key"];
+pub(super) const LIVE_KEYS: [&str; 4] = ["ca.key", "front-proxy-ca.key", "etcd/ca.key", "sa.key"];
 /// The API server's certificates that no snapshot holds, and that the kubeconfig of a webhook may name.
 const NODE_CERTIFICATES: [&str; 3] = ["apiserver", "apiserver-kubelet-client", "front-proxy-client"];
 

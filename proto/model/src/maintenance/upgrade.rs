@@ -71,6 +71,9 @@ pub struct Target {
     /// The OS updates of `prepare-patch` and `patch`. For these jobs, `files` has only the runtime.
     #[serde(skip_serializing_if = "crate::is_default")]
     pub patch: Option<super::patch::Patch>,
+    /// Whether `prepare-update` must start the new API server on a snapshot, if the update changes it.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub trial_start: bool,
 }
 
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not

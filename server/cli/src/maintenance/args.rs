@@ -107,6 +107,9 @@ pub struct RolloutArgs {
     /// Skip the etcd snapshot before the control plane changes; an upgrade then cannot be undone
     #[arg(long)]
     pub no_snapshot: bool,
+    /// Skip the trial start of the new API server on a snapshot, which precedes the first restart
+    #[arg(long)]
+    pub no_trial_start: bool,
     /// Discard local changes to the nodes' files and to kubeadm's ConfigMaps
     #[arg(long)]
     pub overwrite_drift: bool,
@@ -127,6 +130,7 @@ impl RolloutArgs {
         RolloutOptions {
             now: self.now,
             no_snapshot: self.no_snapshot,
+            no_trial_start: self.no_trial_start,
             overwrite_drift: self.overwrite_drift,
             allow_unknown_version: self.allow_unknown_version,
             allow_quorum_loss: self.allow_quorum_loss,

@@ -71,7 +71,7 @@ impl ProgressDisplay {
     }
 
     fn print_finished_stages(&mut self, operation: &Operation, console: &mut Console) {
-        for FinishedStage { node_name, stage, finished, seconds } in &operation.finished_stages {
+        for FinishedStage { node_name, stage, finished, seconds, trial_start } in &operation.finished_stages {
             let at = finished.unwrap_or_default();
             if self.finished.insert((
                 node_name.clone(),
@@ -79,6 +79,9 @@ impl ProgressDisplay {
                 at.seconds * 1000 + i64::from(at.nanos) / 1_000_000,
             )) {
                 console.info(&plain(&format!("{node_name}: finished {stage} in {}", span((*seconds).into()))));
+                if !trial_start.is_empty() {
+                    console.info(&plain(&format!("{node_name}: {trial_start}")));
+                }
             }
         }
     }
@@ -134,7 +137,8 @@ mod tests {
     fn log_has_each_finished_stage_once_and_only_the_waits_that_last() {
         let (mut console, written) = mk_console(Format::Table);
         let (mut display, start) = (ProgressDisplay::new(&console), Instant::now());
-        let finished = FinishedStage { node_name: "n1".into(), stage: "kubelets".into(), finished: None, seconds: 12 };
+        let finished =
+            FinishedStage { node_name: "n1".into(), stage: "kubelets".into(), seconds: 12, ..FinishedStage::default() };
         let with_n1 = |waits| Operation { finished_stages: vec![finished.clone()], ..upgrade(waits) };
         let messages = [
             (0, upgrade(&["short", "long"])),

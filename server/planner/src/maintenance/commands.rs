@@ -157,6 +157,9 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind, now_ms: 
         imported: cluster.origin != Origin::Created,
         ignored_checks: cluster.ignored_checks(node).into_iter().map(str::to_owned).collect(),
         probe: is_probed(state, cluster, node, kind),
+        trial_start: kind == JobKind::PrepareUpdate
+            && node.is_control_plane()
+            && state.due_trial_start(cluster, now_ms).is_some_and(|host| host.id == node.id),
         ..state.software_target(cluster, node, upgrade.release())
     })
 }

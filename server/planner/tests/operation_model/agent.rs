@@ -8,7 +8,7 @@ use muster_model::{
     drift::CA_LOST,
     facts::KUBELET_CERTIFICATE,
     install::disk,
-    maintenance::patch::PatchResult,
+    maintenance::{patch::PatchResult, trial_start::TrialStart},
 };
 use muster_state::{
     command::{ApproveNode, RecordDisconnection, RecordSnapshot},
@@ -229,7 +229,7 @@ impl Model {
                     ready: true,
                     ..Observation::default()
                 }),
-                summary: String::new(),
+                summary: if job.has_trial_start() { TrialStart::Passed.append_to("prepared") } else { String::new() },
                 kept_static_pods: matches!(job.kind, JobKind::UpdateKubeletPki | JobKind::RestartKubelet),
                 // Every other machine needs a reboot.
                 patch: matches!(job.kind, JobKind::PreparePatch | JobKind::Patch).then(|| {
@@ -284,6 +284,7 @@ impl Model {
             (JobKind::ReconcileControlPlane, _) => disk.lacks_ca = false,
             (JobKind::ReissueKubeletCertificate, _) => disk.kubelet_expired = false,
             (JobKind::Reboot, _) => *boots += 1,
+            _ if job.has_trial_start() => return self.try_api_server(at),
             (kind, _) if kind.updates_pki() => return self.update_pki(at, kind),
             (JobKind::PrepareHost | JobKind::UpdateHost, _) => return self.configure_host(at, job),
             (JobKind::UpdateKubelet | JobKind::UpdateControlPlane, argument) => {

@@ -124,6 +124,8 @@ pub(super) enum Fault {
     NoNetworkBoot,
     /// Its next job fails and rolls back, unless that is a download or a snapshot. This ends the fault.
     FailingJob,
+    /// The new API server fails the next trial start on it. This ends the fault.
+    FailingTrial,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -25,6 +25,7 @@ mod restore;
 mod rules;
 mod stopped;
 mod storage;
+mod trial_start;
 mod user;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -30,6 +30,7 @@ use super::agent::DISK;
 use super::ca_rotation::rotations;
 use super::cluster::new_key;
 use super::order::{after_staging, ordered_upgrades};
+use super::trial_start::failed_trial_starts;
 use super::*;
 use muster_server::maintenance::generations::{self, Observed};
 
@@ -228,7 +229,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
     ];
     let of_nodes =
         [control_plane, worker].into_iter().flat_map(|at| of_node(at).into_iter().chain(power_operations(at)));
-    let held_back = gated_operations(worker).into_iter().chain(ordered_upgrades());
+    let held_back = gated_operations(worker).into_iter().chain(ordered_upgrades()).chain(failed_trial_starts());
     of_nodes.chain(others).chain(failures_and_repairs(worker)).chain(rotations()).chain(held_back).collect()
 }
 

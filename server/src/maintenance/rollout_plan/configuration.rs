@@ -40,6 +40,19 @@ pub(super) fn changes_endpoint(inputs: &Inputs<'_>) -> bool {
     changes(inputs, |settings| &settings.endpoint)
 }
 
+/// Checks whether the rollout may give the API server of `node` another image, flag or file. Only its agent knows which
+/// component a file or a patch is for.
+fn may_change_api_server(inputs: &Inputs<'_>, node: &Node) -> bool {
+    let has_drift =
+        || node.local_changes().iter().any(|it| matches!(it.component, Component::ApiServer | Component::File));
+    changes(inputs, |settings| &settings.cluster["apiServer"])
+        || changes(inputs, |settings| &settings.cluster["imageRepository"])
+        || changes(inputs, |settings| &settings.files)
+        || changes(inputs, |settings| &settings.control_plane.patches)
+        || changes_endpoint(inputs)
+        || (inputs.request.options.overwrite_drift && has_drift())
+}
+
 /// Returns the number of passes that can restart API servers. A pass that only switches the
 /// endpoint restarts none of them.
 pub(super) fn restart_passes(inputs: &Inputs<'_>) -> usize {
@@ -76,8 +89,10 @@ pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<Step> {
         (text, estimate(Stage::Hosts, |it| it.host))
     }));
     if planes.is_some() || kubelets.is_some() {
-        let text = "check the change on the affected nodes; no downtime";
-        steps.push((text.to_owned(), once(Stage::Check) + once(Stage::Prepare)));
+        let trial =
+            inputs.trial_start(|node| inputs.configures(node).control_plane && may_change_api_server(inputs, node));
+        let text = format!("check the change on the affected nodes{trial}; no downtime");
+        steps.push((text, once(Stage::Check) + once(Stage::Prepare)));
     }
     if let Some(names) = &planes {
         if !inputs.request.options.no_snapshot {

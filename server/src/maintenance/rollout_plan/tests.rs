@@ -319,3 +319,21 @@ fn upgrade_is_blocked_by_a_pinned_etcd_that_the_target_cannot_start() {
     fixture.cluster.spec.kubeadm.cluster = json!({ "etcd": { "local": { "imageTag": "3.5.30-0" } } });
     assert_only_blocker(&fixture.plan(&[NEW]), "pins etcd 3.5");
 }
+
+#[test]
+fn plan_names_the_trial_start_only_if_the_api_server_changes_and_nothing_skips_it() {
+    let has_trial = |plan: RolloutPlan| {
+        plan.steps.iter().any(|step| step.text.contains("trial start of the new API server on cp1"))
+    };
+    let mut fixture = Fixture::new();
+    assert!(has_trial(fixture.plan(&[NEW])));
+    let scheduler = json!({ "scheduler": { "extraArgs": [{ "name": "v", "value": "2" }] } });
+    fixture.configure(|spec| spec.kubeadm.cluster = scheduler);
+    assert!(!has_trial(fixture.plan(&[])));
+
+    let mut fixture = Fixture::new();
+    fixture.set_api_server_flag("event-ttl", "2h");
+    assert!(has_trial(fixture.plan(&[])));
+    fixture.options.no_trial_start = true;
+    assert!(!has_trial(fixture.plan(&[])) && !has_trial(fixture.plan(&[NEW])));
+}

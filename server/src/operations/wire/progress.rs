@@ -1,5 +1,6 @@
 //! Renders how far an operation has come, and how long it still needs.
 
+use muster_model::maintenance::trial_start::TrialStart;
 use muster_planner::estimate::{Estimate, Estimator};
 use muster_proto::admin::v1::operation::{FinishedStage, Progress};
 use muster_state::{
@@ -69,13 +70,19 @@ pub(crate) fn finished_stages(state: &State, operation: &Operation, since_ms: u6
     for node in state.nodes_of(&operation.cluster) {
         let of_job = |job: &Job| {
             let (_, stage) = STAGES.iter().find(|(kind, _)| *kind == job.kind && job.state == JobState::Done)?;
-            let finish = Finish { node, stage: *stage, began_ms: job.created_ms, ended_ms: job.finished_ms };
+            let (began_ms, ended_ms) = (job.created_ms, job.finished_ms);
+            let finish = Finish { node, stage: *stage, began_ms, ended_ms, trial_start: job.trial_start() };
             // A drained node has finished only once its health gates pass.
             (job.kind != JobKind::UpdateKubelet).then_some(finish)
         };
         let cycle = node.maintenance.last.iter().filter(|cycle| cycle.purpose == Purpose::Update);
-        let of_cycle =
-            cycle.map(|it| Finish { node, stage: Stage::Kubelets, began_ms: it.began_ms, ended_ms: it.sync_ms });
+        let of_cycle = cycle.map(|it| Finish {
+            node,
+            stage: Stage::Kubelets,
+            began_ms: it.began_ms,
+            ended_ms: it.sync_ms,
+            trial_start: None,
+        });
         let is_new =
             |it: &Finish<'_>| it.began_ms >= operation.created_ms && (since_ms..=until_ms).contains(&it.ended_ms);
         finished.extend(node.jobs.iter().filter_map(of_job).chain(of_cycle).filter(is_new));
@@ -90,6 +97,7 @@ struct Finish<'a> {
     stage: Stage,
     began_ms: u64,
     ended_ms: u64,
+    trial_start: Option<TrialStart>,
 }
 
 impl Finish<'_> {
@@ -99,6 +107,7 @@ impl Finish<'_> {
             stage: self.stage.to_string(),
             finished: timestamp(self.ended_ms),
             seconds: u32::try_from(self.ended_ms.saturating_sub(self.began_ms).div_ceil(1000)).unwrap_or(u32::MAX),
+            trial_start: self.trial_start.as_ref().map(TrialStart::describe).unwrap_or_default(),
         }
     }
 }

@@ -14,6 +14,7 @@ pub(crate) mod record_objects;
 pub(crate) mod reports;
 pub(crate) mod start_rollout;
 mod timings;
+mod trial_start;
 
 use muster_model::{
     claim,

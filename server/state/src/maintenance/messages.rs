@@ -11,6 +11,8 @@ messages! {
     rollback_point(number) = "etcd snapshot {number} is the rollback point";
     no_snapshot_taken() = "no snapshot was taken";
     etcd_upgraded_first(etcd_step_tag) = "; etcd is upgraded to {etcd_step_tag} first";
+    trial_start_passed() = "the new API server passed its trial start";
+    trial_start_inconclusive() = "the rollout continues without a trial start";
     stage_control_planes() = "upgrading the control planes, one at a time";
     stage_settings() = "all API servers are upgraded; restoring settings that kubeadm reverted";
     stage_kubelets() = "draining the machines and upgrading their kubelets";

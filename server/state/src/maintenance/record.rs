@@ -190,6 +190,9 @@ pub struct RolloutOptions {
     pub skips_object_gates: bool,
     /// Whether to skip the etcd snapshot before the control planes change.
     pub no_snapshot: bool,
+    /// Whether to skip the trial start of the new API server.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub no_trial_start: bool,
     /// Whether to discard local changes to the nodes' files and to kubeadm's ConfigMaps.
     pub overwrite_drift: bool,
     /// Whether the rollout may upgrade to a minor version that Muster does not know.
@@ -211,6 +214,7 @@ impl RolloutOptions {
             ignores_window: self.ignores_window || earlier.ignores_window,
             skips_object_gates: self.skips_object_gates || earlier.skips_object_gates,
             no_snapshot: self.no_snapshot || earlier.no_snapshot,
+            no_trial_start: self.no_trial_start || earlier.no_trial_start,
             overwrite_drift: self.overwrite_drift || earlier.overwrite_drift,
             allow_unknown_version: self.allow_unknown_version || earlier.allow_unknown_version,
             allows_quorum_loss: self.allows_quorum_loss,

@@ -4,7 +4,7 @@
 #
 #   refusals     A disruptive change needs --yes, and an immutable field cannot change.
 #   settings     One `apply` changes an API server flag, a SAN, a patch, the kubelets and kube-proxy. Repeating it restarts nothing.
-#   bad-flag     An API server that rejects a flag is rolled back within 60 s of its second crash.
+#   bad-flag     With --no-trial-start, an API server that rejects a flag is rolled back within 60 s of its second crash.
 #   bad-kubelet  A kubelet that rejects a setting is rolled back.
 #   bad-proxy    A configuration that kube-proxy rejects is rolled back.
 #   encryption   Encryption at rest is enabled, and its key is rotated. A key that stored data needs cannot be removed.
@@ -98,7 +98,7 @@ test_bad-flag() {
   before=$(config_map_versions) plugins=$(flag_of n1 kube-apiserver enable-admission-plugins)
   edit_spec 'flag("apiServer"; "enable-admission-plugins"; "NodeRestriction,NoSuchPlugin")'
   watch_api_server_crashes NoSuchPlugin >"$WORK/crashes" 2>/dev/null 8>&- &
-  apply_file --yes
+  apply_file --yes --no-trial-start
   check_fails "the rollout stops" wait_until_ready
   check_output 'NoSuchPlugin.* is unknown'
   retry 5 grep restored "$WORK/crashes"

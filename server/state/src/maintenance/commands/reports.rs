@@ -93,6 +93,7 @@ impl State {
         } else if job.kind == JobKind::UpdateKubelet {
             self.drop_patch_runtime(&job.node);
         }
+        self.note_trial_start(job);
     }
 
     /// Records that this node's maintenance failed, which halts maintenance in its cluster. If the

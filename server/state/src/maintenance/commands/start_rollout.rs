@@ -119,7 +119,9 @@ impl StartRollout {
             return;
         } else if self.is_running(cluster) {
             state.request_rollout_operation(&self.cluster);
-            return self.update_options(state);
+            let id = self.cluster.clone();
+            self.update_options(state);
+            return state.withdraw_unwanted_trial_start(&id);
         }
         let generations = self.generations(state, cluster);
         let Self { cluster: id, from, releases, options } = self;
