@@ -126,6 +126,10 @@ pub mod problem {
         BackupSettingsMismatch = 310,
         /// A cluster has had no etcd snapshot for hours.
         SnapshotOld = 320,
+        /// A cluster's last restore drill has failed, or none has had a result for too long.
+        RestoreUnverified = 325,
+        /// A cluster's last restore drill has passed, but could not read some resources.
+        RestorePartlyChecked = 326,
         /// A cluster's PKI keys differed from Muster's copies at the time of its latest etcd snapshot.
         StalePki = 330,
         /// One maintenance domain holds a majority of a cluster's etcd members.
@@ -240,6 +244,8 @@ pub mod problem {
                 Self::BackupFailed => "BackupFailed",
                 Self::BackupSettingsMismatch => "BackupSettingsMismatch",
                 Self::SnapshotOld => "SnapshotOld",
+                Self::RestoreUnverified => "RestoreUnverified",
+                Self::RestorePartlyChecked => "RestorePartlyChecked",
                 Self::StalePki => "StalePki",
                 Self::EtcdInOneDomain => "EtcdInOneDomain",
                 Self::Approval => "Approval",
@@ -317,6 +323,8 @@ pub mod problem {
                 "BackupFailed" => Some(Self::BackupFailed),
                 "BackupSettingsMismatch" => Some(Self::BackupSettingsMismatch),
                 "SnapshotOld" => Some(Self::SnapshotOld),
+                "RestoreUnverified" => Some(Self::RestoreUnverified),
+                "RestorePartlyChecked" => Some(Self::RestorePartlyChecked),
                 "StalePki" => Some(Self::StalePki),
                 "EtcdInOneDomain" => Some(Self::EtcdInOneDomain),
                 "Approval" => Some(Self::Approval),
@@ -679,6 +687,9 @@ pub mod operation {
         /// How long the node took.
         #[prost(uint32, tag = "4")]
         pub seconds: u32,
+        /// The result of the trial start of the new API server, if the node ran it in this stage.
+        #[prost(string, tag = "5")]
+        pub trial_start: ::prost::alloc::string::String,
     }
     #[derive(
         Clone,
@@ -1950,6 +1961,9 @@ pub struct RolloutOptions {
     /// Let the repairs that `overwrite_drift` starts now restart an etcd member that the quorum needs.
     #[prost(bool, tag = "6")]
     pub allow_quorum_loss: bool,
+    /// Do not try the new API server on a snapshot before the first restart.
+    #[prost(bool, tag = "7")]
+    pub no_trial_start: bool,
 }
 /// The configuration of a running cluster.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2606,6 +2620,33 @@ pub struct EtcdSnapshot {
     /// Who has pinned the snapshot: "user", "upgrade" or both. A pinned snapshot is never pruned.
     #[prost(string, repeated, tag = "91")]
     pub pins: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The result of its last restore drill. Absent if it has had none, or if each was skipped.
+    #[prost(message, optional, tag = "92")]
+    pub drill: ::core::option::Option<RestoreDrill>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreDrill {
+    #[prost(bool, tag = "1")]
+    pub passed: bool,
+    #[prost(message, optional, tag = "2")]
+    pub ended: ::core::option::Option<crate::Timestamp>,
+    /// What the drill has read, or the cause of its failure.
+    #[prost(string, tag = "3")]
+    pub message: ::prost::alloc::string::String,
+    /// The resources that a copy cannot read, each with the reason. Empty if there are none.
+    #[prost(string, tag = "4")]
+    pub unchecked: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DrillEtcdSnapshotRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The cluster's name or ID.
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The snapshot's number, or 0 for the newest that is not suspect.
+    #[prost(uint64, tag = "3")]
+    pub number: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PinEtcdSnapshotRequest {
@@ -2633,6 +2674,43 @@ pub struct TakeEtcdSnapshotRequest {
     /// `node`.
     #[prost(bool, tag = "3")]
     pub without_quorum: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OpenEtcdSnapshotRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The cluster's name or ID.
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The snapshot number. 0 selects the newest stored snapshot that is not suspect.
+    #[prost(uint64, tag = "3")]
+    pub number: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetSnapshotResourceRequest {
+    /// The ID of the operation that OpenEtcdSnapshot has returned.
+    #[prost(string, tag = "1")]
+    pub operation: ::prost::alloc::string::String,
+    /// The path and the query string, such as "/api/v1/namespaces?limit=500". At most 4,096 bytes.
+    #[prost(string, tag = "2")]
+    pub path: ::prost::alloc::string::String,
+    /// The value of the Accept header. At most 4,096 bytes.
+    #[prost(string, tag = "3")]
+    pub accept: ::prost::alloc::string::String,
+}
+/// A part of an HTTP response from a control plane's machine. The body is complete only if the
+/// stream ends without an error.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct SnapshotResourcePart {
+    /// The status code and the Content-Type header. Set only in the first message.
+    #[prost(uint32, tag = "1")]
+    pub status: u32,
+    #[prost(string, tag = "2")]
+    pub content_type: ::prost::alloc::string::String,
+    /// The next bytes of the body. Empty in the first message.
+    #[prost(bytes = "vec", tag = "3")]
+    pub data: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ExportEtcdSnapshotRequest {
@@ -3039,6 +3117,63 @@ pub mod cluster_service_client {
                 );
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Starts etcd and an API server on a copy of a snapshot, and returns that operation immediately.
+        /// The copy ends after an hour, 45 seconds after its last GetSnapshotResource, or with
+        /// CancelOperation. Each call writes an audit record. See docs/clusters/open-snapshot.md.
+        pub async fn open_etcd_snapshot(
+            &mut self,
+            request: impl tonic::IntoRequest<super::OpenEtcdSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ClusterService/OpenEtcdSnapshot",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ClusterService", "OpenEtcdSnapshot"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Sends an HTTP GET request to the API server of a copy that the caller has opened, and streams
+        /// the response. Fails until the copy is ready.
+        pub async fn get_snapshot_resource(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetSnapshotResourceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::SnapshotResourcePart>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ClusterService/GetSnapshotResource",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "muster.admin.v1.ClusterService",
+                        "GetSnapshotResource",
+                    ),
+                );
+            self.inner.server_streaming(req, path, codec).await
+        }
         /// Starts a rolling renewal of the certificates on all control plane nodes. Returns its
         /// operation immediately.
         pub async fn renew_certificates(
@@ -3274,6 +3409,34 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Starts a restore drill: a control plane runs etcd and an API server on a stored snapshot, and
+        /// lists every resource. See docs/clusters/verify-snapshots.md.
+        pub async fn drill_etcd_snapshot(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DrillEtcdSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ClusterService/DrillEtcdSnapshot",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "muster.admin.v1.ClusterService",
+                        "DrillEtcdSnapshot",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -3382,6 +3545,28 @@ pub mod cluster_service_server {
             tonic::Response<Self::ExportEtcdSnapshotStream>,
             tonic::Status,
         >;
+        /// Starts etcd and an API server on a copy of a snapshot, and returns that operation immediately.
+        /// The copy ends after an hour, 45 seconds after its last GetSnapshotResource, or with
+        /// CancelOperation. Each call writes an audit record. See docs/clusters/open-snapshot.md.
+        async fn open_etcd_snapshot(
+            &self,
+            request: tonic::Request<super::OpenEtcdSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
+        /// Server streaming response type for the GetSnapshotResource method.
+        type GetSnapshotResourceStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::SnapshotResourcePart, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Sends an HTTP GET request to the API server of a copy that the caller has opened, and streams
+        /// the response. Fails until the copy is ready.
+        async fn get_snapshot_resource(
+            &self,
+            request: tonic::Request<super::GetSnapshotResourceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::GetSnapshotResourceStream>,
+            tonic::Status,
+        >;
         /// Starts a rolling renewal of the certificates on all control plane nodes. Returns its
         /// operation immediately.
         async fn renew_certificates(
@@ -3452,6 +3637,12 @@ pub mod cluster_service_server {
             &self,
             request: tonic::Request<super::PinEtcdSnapshotRequest>,
         ) -> std::result::Result<tonic::Response<super::EtcdSnapshot>, tonic::Status>;
+        /// Starts a restore drill: a control plane runs etcd and an API server on a stored snapshot, and
+        /// lists every resource. See docs/clusters/verify-snapshots.md.
+        async fn drill_etcd_snapshot(
+            &self,
+            request: tonic::Request<super::DrillEtcdSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
     }
     /// Clusters: their specs, rollouts, certificates and etcd snapshots.
     #[derive(Debug)]
@@ -4044,6 +4235,103 @@ pub mod cluster_service_server {
                     };
                     Box::pin(fut)
                 }
+                "/muster.admin.v1.ClusterService/OpenEtcdSnapshot" => {
+                    #[allow(non_camel_case_types)]
+                    struct OpenEtcdSnapshotSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::OpenEtcdSnapshotRequest>
+                    for OpenEtcdSnapshotSvc<T> {
+                        type Response = super::OperationList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::OpenEtcdSnapshotRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::open_etcd_snapshot(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = OpenEtcdSnapshotSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ClusterService/GetSnapshotResource" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetSnapshotResourceSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::ServerStreamingService<
+                        super::GetSnapshotResourceRequest,
+                    > for GetSnapshotResourceSvc<T> {
+                        type Response = super::SnapshotResourcePart;
+                        type ResponseStream = T::GetSnapshotResourceStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetSnapshotResourceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::get_snapshot_resource(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetSnapshotResourceSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/muster.admin.v1.ClusterService/RenewCertificates" => {
                     #[allow(non_camel_case_types)]
                     struct RenewCertificatesSvc<T: ClusterService>(pub Arc<T>);
@@ -4445,6 +4733,52 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PinEtcdSnapshotSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ClusterService/DrillEtcdSnapshot" => {
+                    #[allow(non_camel_case_types)]
+                    struct DrillEtcdSnapshotSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::DrillEtcdSnapshotRequest>
+                    for DrillEtcdSnapshotSvc<T> {
+                        type Response = super::OperationList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DrillEtcdSnapshotRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::drill_etcd_snapshot(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DrillEtcdSnapshotSvc(inner);
                         let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -9879,6 +9879,136 @@ impl<'de> serde::Deserialize<'de> for DrainOptions {
         deserializer.deserialize_struct("muster.admin.v1.DrainOptions", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for DrillEtcdSnapshotRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.DrillEtcdSnapshotRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("number", ToString::to_string(&self.number).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for DrillEtcdSnapshotRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "number",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Number,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "number" => Ok(GeneratedField::Number),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = DrillEtcdSnapshotRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.DrillEtcdSnapshotRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<DrillEtcdSnapshotRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut number__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Number => {
+                            if number__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("number"));
+                            }
+                            number__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(DrillEtcdSnapshotRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    number: number__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.DrillEtcdSnapshotRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Etcd {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -10410,6 +10540,9 @@ impl serde::Serialize for EtcdSnapshot {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdSnapshot", len)?;
         if true {
             #[allow(clippy::needless_borrow)]
@@ -10461,6 +10594,9 @@ impl serde::Serialize for EtcdSnapshot {
         if true {
             struct_ser.serialize_field("pins", &self.pins)?;
         }
+        if let Some(v) = self.drill.as_ref() {
+            struct_ser.serialize_field("drill", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -10490,6 +10626,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             "stalePki",
             "suspect",
             "pins",
+            "drill",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -10508,6 +10645,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             StalePki,
             Suspect,
             Pins,
+            Drill,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10543,6 +10681,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             "stalePki" | "stale_pki" => Ok(GeneratedField::StalePki),
                             "suspect" => Ok(GeneratedField::Suspect),
                             "pins" => Ok(GeneratedField::Pins),
+                            "drill" => Ok(GeneratedField::Drill),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10576,6 +10715,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                 let mut stale_pki__ = None;
                 let mut suspect__ = None;
                 let mut pins__ = None;
+                let mut drill__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Number => {
@@ -10673,6 +10813,12 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             }
                             pins__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Drill => {
+                            if drill__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("drill"));
+                            }
+                            drill__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(EtcdSnapshot {
@@ -10690,6 +10836,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                     stale_pki: stale_pki__.unwrap_or_default(),
                     suspect: suspect__.unwrap_or_default(),
                     pins: pins__.unwrap_or_default(),
+                    drill: drill__,
                 })
             }
         }
@@ -13053,6 +13200,131 @@ impl<'de> serde::Deserialize<'de> for GetSealRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.GetSealRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for GetSnapshotResourceRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.GetSnapshotResourceRequest", len)?;
+        if true {
+            struct_ser.serialize_field("operation", &self.operation)?;
+        }
+        if true {
+            struct_ser.serialize_field("path", &self.path)?;
+        }
+        if true {
+            struct_ser.serialize_field("accept", &self.accept)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for GetSnapshotResourceRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "operation",
+            "path",
+            "accept",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Operation,
+            Path,
+            Accept,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "operation" => Ok(GeneratedField::Operation),
+                            "path" => Ok(GeneratedField::Path),
+                            "accept" => Ok(GeneratedField::Accept),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = GetSnapshotResourceRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.GetSnapshotResourceRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<GetSnapshotResourceRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut operation__ = None;
+                let mut path__ = None;
+                let mut accept__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Operation => {
+                            if operation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("operation"));
+                            }
+                            operation__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Path => {
+                            if path__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("path"));
+                            }
+                            path__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Accept => {
+                            if accept__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("accept"));
+                            }
+                            accept__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(GetSnapshotResourceRequest {
+                    operation: operation__.unwrap_or_default(),
+                    path: path__.unwrap_or_default(),
+                    accept: accept__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.GetSnapshotResourceRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for GetStatusRequest {
@@ -19608,6 +19880,136 @@ impl<'de> serde::Deserialize<'de> for NodeToken {
         deserializer.deserialize_struct("muster.admin.v1.NodeToken", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for OpenEtcdSnapshotRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.OpenEtcdSnapshotRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("number", ToString::to_string(&self.number).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for OpenEtcdSnapshotRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "number",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Number,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "number" => Ok(GeneratedField::Number),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = OpenEtcdSnapshotRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.OpenEtcdSnapshotRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<OpenEtcdSnapshotRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut number__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Number => {
+                            if number__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("number"));
+                            }
+                            number__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(OpenEtcdSnapshotRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    number: number__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.OpenEtcdSnapshotRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Operation {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -19996,6 +20398,9 @@ impl serde::Serialize for operation::FinishedStage {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Operation.FinishedStage", len)?;
         if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
@@ -20008,6 +20413,9 @@ impl serde::Serialize for operation::FinishedStage {
         }
         if true {
             struct_ser.serialize_field("seconds", &self.seconds)?;
+        }
+        if true {
+            struct_ser.serialize_field("trialStart", &self.trial_start)?;
         }
         struct_ser.end()
     }
@@ -20024,6 +20432,8 @@ impl<'de> serde::Deserialize<'de> for operation::FinishedStage {
             "stage",
             "finished",
             "seconds",
+            "trial_start",
+            "trialStart",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -20032,6 +20442,7 @@ impl<'de> serde::Deserialize<'de> for operation::FinishedStage {
             Stage,
             Finished,
             Seconds,
+            TrialStart,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -20057,6 +20468,7 @@ impl<'de> serde::Deserialize<'de> for operation::FinishedStage {
                             "stage" => Ok(GeneratedField::Stage),
                             "finished" => Ok(GeneratedField::Finished),
                             "seconds" => Ok(GeneratedField::Seconds),
+                            "trialStart" | "trial_start" => Ok(GeneratedField::TrialStart),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -20080,6 +20492,7 @@ impl<'de> serde::Deserialize<'de> for operation::FinishedStage {
                 let mut stage__ = None;
                 let mut finished__ = None;
                 let mut seconds__ = None;
+                let mut trial_start__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::NodeName => {
@@ -20108,6 +20521,12 @@ impl<'de> serde::Deserialize<'de> for operation::FinishedStage {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::TrialStart => {
+                            if trial_start__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("trialStart"));
+                            }
+                            trial_start__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(operation::FinishedStage {
@@ -20115,6 +20534,7 @@ impl<'de> serde::Deserialize<'de> for operation::FinishedStage {
                     stage: stage__.unwrap_or_default(),
                     finished: finished__,
                     seconds: seconds__.unwrap_or_default(),
+                    trial_start: trial_start__.unwrap_or_default(),
                 })
             }
         }
@@ -22040,6 +22460,8 @@ impl serde::Serialize for problem::Kind {
             Self::BackupFailed => "BackupFailed",
             Self::BackupSettingsMismatch => "BackupSettingsMismatch",
             Self::SnapshotOld => "SnapshotOld",
+            Self::RestoreUnverified => "RestoreUnverified",
+            Self::RestorePartlyChecked => "RestorePartlyChecked",
             Self::StalePki => "StalePki",
             Self::EtcdInOneDomain => "EtcdInOneDomain",
             Self::Approval => "Approval",
@@ -22123,6 +22545,8 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "BackupFailed",
             "BackupSettingsMismatch",
             "SnapshotOld",
+            "RestoreUnverified",
+            "RestorePartlyChecked",
             "StalePki",
             "EtcdInOneDomain",
             "Approval",
@@ -22235,6 +22659,8 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "BackupFailed" => Ok(problem::Kind::BackupFailed),
                     "BackupSettingsMismatch" => Ok(problem::Kind::BackupSettingsMismatch),
                     "SnapshotOld" => Ok(problem::Kind::SnapshotOld),
+                    "RestoreUnverified" => Ok(problem::Kind::RestoreUnverified),
+                    "RestorePartlyChecked" => Ok(problem::Kind::RestorePartlyChecked),
                     "StalePki" => Ok(problem::Kind::StalePki),
                     "EtcdInOneDomain" => Ok(problem::Kind::EtcdInOneDomain),
                     "Approval" => Ok(problem::Kind::Approval),
@@ -24788,6 +25214,148 @@ impl<'de> serde::Deserialize<'de> for restore_cluster_request::Machine {
         deserializer.deserialize_struct("muster.admin.v1.RestoreClusterRequest.Machine", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for RestoreDrill {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestoreDrill", len)?;
+        if true {
+            struct_ser.serialize_field("passed", &self.passed)?;
+        }
+        if let Some(v) = self.ended.as_ref() {
+            struct_ser.serialize_field("ended", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if true {
+            struct_ser.serialize_field("unchecked", &self.unchecked)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RestoreDrill {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "passed",
+            "ended",
+            "message",
+            "unchecked",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Passed,
+            Ended,
+            Message,
+            Unchecked,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "passed" => Ok(GeneratedField::Passed),
+                            "ended" => Ok(GeneratedField::Ended),
+                            "message" => Ok(GeneratedField::Message),
+                            "unchecked" => Ok(GeneratedField::Unchecked),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RestoreDrill;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RestoreDrill")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RestoreDrill, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut passed__ = None;
+                let mut ended__ = None;
+                let mut message__ = None;
+                let mut unchecked__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Passed => {
+                            if passed__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("passed"));
+                            }
+                            passed__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Ended => {
+                            if ended__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("ended"));
+                            }
+                            ended__ = map_.next_value()?;
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Unchecked => {
+                            if unchecked__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("unchecked"));
+                            }
+                            unchecked__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RestoreDrill {
+                    passed: passed__.unwrap_or_default(),
+                    ended: ended__,
+                    message: message__.unwrap_or_default(),
+                    unchecked: unchecked__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RestoreDrill", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for RestorePlan {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -25679,6 +26247,9 @@ impl serde::Serialize for RolloutOptions {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutOptions", len)?;
         if true {
             struct_ser.serialize_field("now", &self.now)?;
@@ -25697,6 +26268,9 @@ impl serde::Serialize for RolloutOptions {
         }
         if true {
             struct_ser.serialize_field("allowQuorumLoss", &self.allow_quorum_loss)?;
+        }
+        if true {
+            struct_ser.serialize_field("noTrialStart", &self.no_trial_start)?;
         }
         struct_ser.end()
     }
@@ -25718,6 +26292,8 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
             "drain",
             "allow_quorum_loss",
             "allowQuorumLoss",
+            "no_trial_start",
+            "noTrialStart",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -25728,6 +26304,7 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
             AllowUnknownVersion,
             Drain,
             AllowQuorumLoss,
+            NoTrialStart,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -25755,6 +26332,7 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
                             "allowUnknownVersion" | "allow_unknown_version" => Ok(GeneratedField::AllowUnknownVersion),
                             "drain" => Ok(GeneratedField::Drain),
                             "allowQuorumLoss" | "allow_quorum_loss" => Ok(GeneratedField::AllowQuorumLoss),
+                            "noTrialStart" | "no_trial_start" => Ok(GeneratedField::NoTrialStart),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -25780,6 +26358,7 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
                 let mut allow_unknown_version__ = None;
                 let mut drain__ = None;
                 let mut allow_quorum_loss__ = None;
+                let mut no_trial_start__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Now => {
@@ -25818,6 +26397,12 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
                             }
                             allow_quorum_loss__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NoTrialStart => {
+                            if no_trial_start__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("noTrialStart"));
+                            }
+                            no_trial_start__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RolloutOptions {
@@ -25827,6 +26412,7 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
                     allow_unknown_version: allow_unknown_version__.unwrap_or_default(),
                     drain: drain__,
                     allow_quorum_loss: allow_quorum_loss__.unwrap_or_default(),
+                    no_trial_start: no_trial_start__.unwrap_or_default(),
                 })
             }
         }
@@ -28516,6 +29102,138 @@ impl<'de> serde::Deserialize<'de> for SignOutRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.SignOutRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for SnapshotResourcePart {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SnapshotResourcePart", len)?;
+        if true {
+            struct_ser.serialize_field("status", &self.status)?;
+        }
+        if true {
+            struct_ser.serialize_field("contentType", &self.content_type)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("data", pbjson::private::base64::encode(&self.data).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for SnapshotResourcePart {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "status",
+            "content_type",
+            "contentType",
+            "data",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Status,
+            ContentType,
+            Data,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "status" => Ok(GeneratedField::Status),
+                            "contentType" | "content_type" => Ok(GeneratedField::ContentType),
+                            "data" => Ok(GeneratedField::Data),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = SnapshotResourcePart;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.SnapshotResourcePart")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SnapshotResourcePart, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut status__ = None;
+                let mut content_type__ = None;
+                let mut data__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Status => {
+                            if status__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("status"));
+                            }
+                            status__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::ContentType => {
+                            if content_type__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("contentType"));
+                            }
+                            content_type__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Data => {
+                            if data__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("data"));
+                            }
+                            data__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(SnapshotResourcePart {
+                    status: status__.unwrap_or_default(),
+                    content_type: content_type__.unwrap_or_default(),
+                    data: data__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.SnapshotResourcePart", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Status {

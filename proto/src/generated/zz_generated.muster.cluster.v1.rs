@@ -54,6 +54,9 @@ pub struct ClusterSpec {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// Set to `false` to disable the weekly restore drill.
+    #[prost(bool, optional, tag = "15")]
+    pub restore_drills: ::core::option::Option<bool>,
 }
 /// An add-on in a cluster file. Paths are relative to that file.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -350,6 +350,9 @@ impl serde::Serialize for ClusterSpec {
         if !self.labels.is_empty() {
             len += 1;
         }
+        if self.restore_drills.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.ClusterSpec", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -393,6 +396,9 @@ impl serde::Serialize for ClusterSpec {
         if !self.labels.is_empty() {
             struct_ser.serialize_field("labels", &self.labels)?;
         }
+        if let Some(v) = self.restore_drills.as_ref() {
+            struct_ser.serialize_field("restoreDrills", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -420,6 +426,8 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             "maintenanceDomain",
             "after",
             "labels",
+            "restore_drills",
+            "restoreDrills",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -438,6 +446,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             MaintenanceDomain,
             After,
             Labels,
+            RestoreDrills,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -473,6 +482,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             "maintenanceDomain" | "maintenance_domain" => Ok(GeneratedField::MaintenanceDomain),
                             "after" => Ok(GeneratedField::After),
                             "labels" => Ok(GeneratedField::Labels),
+                            "restoreDrills" | "restore_drills" => Ok(GeneratedField::RestoreDrills),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -506,6 +516,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                 let mut maintenance_domain__ = None;
                 let mut after__ = None;
                 let mut labels__ = None;
+                let mut restore_drills__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -594,6 +605,12 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                                 map_.next_value::<std::collections::BTreeMap<_, _>>()?
                             );
                         }
+                        GeneratedField::RestoreDrills => {
+                            if restore_drills__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("restoreDrills"));
+                            }
+                            restore_drills__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(ClusterSpec {
@@ -611,6 +628,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                     maintenance_domain: maintenance_domain__.unwrap_or_default(),
                     after: after__,
                     labels: labels__.unwrap_or_default(),
+                    restore_drills: restore_drills__,
                 })
             }
         }

@@ -1,3 +1,157 @@
+impl serde::Serialize for CopyJob {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.job.v1.CopyJob", len)?;
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("bytes", ToString::to_string(&self.bytes).as_str())?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("open_ms", ToString::to_string(&self.open_ms).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("purpose", &self.purpose)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("snapshot", ToString::to_string(&self.snapshot).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for CopyJob {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "bytes",
+            "open_ms",
+            "purpose",
+            "snapshot",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Bytes,
+            OpenMs,
+            Purpose,
+            Snapshot,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "bytes" => Ok(GeneratedField::Bytes),
+                            "open_ms" => Ok(GeneratedField::OpenMs),
+                            "purpose" => Ok(GeneratedField::Purpose),
+                            "snapshot" => Ok(GeneratedField::Snapshot),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = CopyJob;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.job.v1.CopyJob")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<CopyJob, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut bytes__ = None;
+                let mut open_ms__ = None;
+                let mut purpose__ = None;
+                let mut snapshot__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Bytes => {
+                            if bytes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("bytes"));
+                            }
+                            bytes__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::OpenMs => {
+                            if open_ms__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("open_ms"));
+                            }
+                            open_ms__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Purpose => {
+                            if purpose__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("purpose"));
+                            }
+                            purpose__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Snapshot => {
+                            if snapshot__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("snapshot"));
+                            }
+                            snapshot__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(CopyJob {
+                    bytes: bytes__.unwrap_or_default(),
+                    open_ms: open_ms__.unwrap_or_default(),
+                    purpose: purpose__.unwrap_or_default(),
+                    snapshot: snapshot__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.job.v1.CopyJob", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for DiskSelector {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -2041,6 +2195,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.UpdateTarget", len)?;
         if true {
             struct_ser.serialize_field("control_plane", &self.control_plane)?;
@@ -2104,6 +2261,9 @@ impl serde::Serialize for UpdateTarget {
         if let Some(v) = self.patch.as_ref() {
             struct_ser.serialize_field("patch", v)?;
         }
+        if true {
+            struct_ser.serialize_field("trial_start", &self.trial_start)?;
+        }
         struct_ser.end()
     }
 }
@@ -2134,6 +2294,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             "probe",
             "images",
             "patch",
+            "trial_start",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2158,6 +2319,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             Probe,
             Images,
             Patch,
+            TrialStart,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2199,6 +2361,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             "probe" => Ok(GeneratedField::Probe),
                             "images" => Ok(GeneratedField::Images),
                             "patch" => Ok(GeneratedField::Patch),
+                            "trial_start" => Ok(GeneratedField::TrialStart),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2238,6 +2401,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                 let mut probe__ = None;
                 let mut images__ = None;
                 let mut patch__ = None;
+                let mut trial_start__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::ControlPlane => {
@@ -2362,6 +2526,12 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             }
                             patch__ = map_.next_value()?;
                         }
+                        GeneratedField::TrialStart => {
+                            if trial_start__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("trial_start"));
+                            }
+                            trial_start__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(UpdateTarget {
@@ -2385,6 +2555,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                     probe: probe__.unwrap_or_default(),
                     images: images__.unwrap_or_default(),
                     patch: patch__,
+                    trial_start: trial_start__.unwrap_or_default(),
                 })
             }
         }

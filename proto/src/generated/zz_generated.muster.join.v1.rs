@@ -234,7 +234,7 @@ pub struct Step {
     pub limit_ms: u64,
     /// The job's non-secret input, if it has one. Agents ignore unknown fields, so a field that must not be
     /// ignored needs a new job kind.
-    #[prost(oneof = "step::Argument", tags = "8, 9, 10, 11, 12, 14, 15")]
+    #[prost(oneof = "step::Argument", tags = "8, 9, 10, 11, 12, 14, 15, 16")]
     pub argument: ::core::option::Option<step::Argument>,
 }
 /// Nested message and enum types in `Step`.
@@ -259,6 +259,8 @@ pub mod step {
         VirtualIp(super::super::super::job::v1::VirtualIpRequirement),
         #[prost(message, tag = "15")]
         OsInstall(super::super::super::job::v1::OsInstall),
+        #[prost(message, tag = "16")]
+        SnapshotCopy(super::super::super::job::v1::CopyJob),
     }
 }
 /// A message encrypted with HPKE (DHKEM X25519, HKDF-SHA256, AES-256-GCM). The context is a
@@ -529,6 +531,9 @@ pub enum TunnelTarget {
     EtcdReport = 4,
     /// Opens no connection. The agent answers one query for a log (proto/model/src/unit_log.rs).
     UnitLog = 5,
+    /// The agent sends one GET request to the copy of a snapshot that a user has opened
+    /// (proto/model/src/open_snapshot.rs).
+    SnapshotCopy = 6,
 }
 impl TunnelTarget {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -543,6 +548,7 @@ impl TunnelTarget {
             Self::Endpoint => "TUNNEL_TARGET_ENDPOINT",
             Self::EtcdReport => "TUNNEL_TARGET_ETCD_REPORT",
             Self::UnitLog => "TUNNEL_TARGET_UNIT_LOG",
+            Self::SnapshotCopy => "TUNNEL_TARGET_SNAPSHOT_COPY",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -554,6 +560,7 @@ impl TunnelTarget {
             "TUNNEL_TARGET_ENDPOINT" => Some(Self::Endpoint),
             "TUNNEL_TARGET_ETCD_REPORT" => Some(Self::EtcdReport),
             "TUNNEL_TARGET_UNIT_LOG" => Some(Self::UnitLog),
+            "TUNNEL_TARGET_SNAPSHOT_COPY" => Some(Self::SnapshotCopy),
             _ => None,
         }
     }

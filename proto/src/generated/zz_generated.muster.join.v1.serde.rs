@@ -4076,6 +4076,9 @@ impl serde::Serialize for Step {
                 step::Argument::OsInstall(v) => {
                     struct_ser.serialize_field("osInstall", v)?;
                 }
+                step::Argument::SnapshotCopy(v) => {
+                    struct_ser.serialize_field("snapshotCopy", v)?;
+                }
             }
         }
         struct_ser.end()
@@ -4104,6 +4107,8 @@ impl<'de> serde::Deserialize<'de> for Step {
             "virtualIp",
             "os_install",
             "osInstall",
+            "snapshot_copy",
+            "snapshotCopy",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -4121,6 +4126,7 @@ impl<'de> serde::Deserialize<'de> for Step {
             Renewal,
             VirtualIp,
             OsInstall,
+            SnapshotCopy,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -4155,6 +4161,7 @@ impl<'de> serde::Deserialize<'de> for Step {
                             "renewal" => Ok(GeneratedField::Renewal),
                             "virtualIp" | "virtual_ip" => Ok(GeneratedField::VirtualIp),
                             "osInstall" | "os_install" => Ok(GeneratedField::OsInstall),
+                            "snapshotCopy" | "snapshot_copy" => Ok(GeneratedField::SnapshotCopy),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -4267,6 +4274,13 @@ impl<'de> serde::Deserialize<'de> for Step {
                                 return Err(serde::de::Error::duplicate_field("osInstall"));
                             }
                             argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::OsInstall)
+;
+                        }
+                        GeneratedField::SnapshotCopy => {
+                            if argument__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("snapshotCopy"));
+                            }
+                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::SnapshotCopy)
 ;
                         }
                     }
@@ -4657,6 +4671,7 @@ impl serde::Serialize for TunnelTarget {
             Self::Endpoint => "TUNNEL_TARGET_ENDPOINT",
             Self::EtcdReport => "TUNNEL_TARGET_ETCD_REPORT",
             Self::UnitLog => "TUNNEL_TARGET_UNIT_LOG",
+            Self::SnapshotCopy => "TUNNEL_TARGET_SNAPSHOT_COPY",
         };
         serializer.serialize_str(variant)
     }
@@ -4674,6 +4689,7 @@ impl<'de> serde::Deserialize<'de> for TunnelTarget {
             "TUNNEL_TARGET_ENDPOINT",
             "TUNNEL_TARGET_ETCD_REPORT",
             "TUNNEL_TARGET_UNIT_LOG",
+            "TUNNEL_TARGET_SNAPSHOT_COPY",
         ];
 
         struct GeneratedVisitor;
@@ -4720,6 +4736,7 @@ impl<'de> serde::Deserialize<'de> for TunnelTarget {
                     "TUNNEL_TARGET_ENDPOINT" => Ok(TunnelTarget::Endpoint),
                     "TUNNEL_TARGET_ETCD_REPORT" => Ok(TunnelTarget::EtcdReport),
                     "TUNNEL_TARGET_UNIT_LOG" => Ok(TunnelTarget::UnitLog),
+                    "TUNNEL_TARGET_SNAPSHOT_COPY" => Ok(TunnelTarget::SnapshotCopy),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }

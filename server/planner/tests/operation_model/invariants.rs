@@ -302,8 +302,10 @@ impl Model {
     /// Checks that machine `at` has no job of an operation that a restore has ended.
     fn check_ended_operations(&mut self, at: usize) {
         let is_left = self.instructions(at).any(|job| {
-            matches!(job.kind, JobKind::RestartKubelet | JobKind::UpgradeAgent | JobKind::DefragmentEtcd | JobKind::RunSnapshotCopy)
-                && !matches!(job.argument(), JobArgument::Restore(_))
+            matches!(
+                job.kind,
+                JobKind::RestartKubelet | JobKind::UpgradeAgent | JobKind::DefragmentEtcd | JobKind::RunSnapshotCopy
+            ) && !matches!(job.argument(), JobArgument::Restore(_))
         });
         let holds = !(is_left && self.cluster().is_restoring());
         self.require(holds, Invariant::Restore, "a job that outlives its operation");
