@@ -170,6 +170,9 @@ fn snapshots(state: &State) {
     let newest = state.clusters.values().filter_map(|cluster| cluster.snapshots.kept.last());
     let lacking = newest.filter(|snapshot| state.holders(snapshot).count() < desired).count();
     gauge!(names::SNAPSHOTS_UNDER_REPLICATED).set(count_value(lacking));
+    let drills = state.clusters.values().filter_map(|cluster| cluster.snapshots.last_drill.as_ref());
+    let partial = drills.filter(|drill| !drill.findings().1.is_empty()).count();
+    gauge!(names::DRILLS_PARTLY_CHECKED).set(count_value(partial));
 }
 
 fn backups(state: &State, now_ms: u64) {

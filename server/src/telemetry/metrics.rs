@@ -92,6 +92,8 @@ pub const MAINTENANCE_MOVED: &str = "muster_maintenance_progress_timestamp_secon
 pub const CLUSTER_CONDITION: &str = "muster_cluster_condition";
 /// Number of clusters whose latest etcd snapshot is stored on too few servers.
 pub const SNAPSHOTS_UNDER_REPLICATED: &str = "muster_etcd_snapshots_under_replicated";
+/// Number of clusters whose last restore drill has passed, but could not check every resource.
+pub const DRILLS_PARTLY_CHECKED: &str = "muster_restore_drills_partly_checked";
 /// Start time of the last scheduled backup that was verified.
 pub const BACKUP_LAST: &str = "muster_backup_last_success_timestamp_seconds";
 /// 1 if no complete scheduled backup has succeeded for 3 intervals.
@@ -210,6 +212,7 @@ pub fn describe() {
         (NODE_PENDING_UPDATES, Unit::Count, "Pending package updates on the machines of a cluster: all, and security."),
         (CLUSTER_CONDITION, Unit::Count, "1 for the current status of a condition of a cluster, otherwise 0."),
         (SNAPSHOTS_UNDER_REPLICATED, Unit::Count, "Clusters whose latest etcd snapshot is on too few servers."),
+        (DRILLS_PARTLY_CHECKED, Unit::Count, "Clusters whose last restore drill could not check every resource."),
         (BACKUP_LAST, Unit::Seconds, "Start of the last verified scheduled backup, or 0."),
         (BACKUP_OVERDUE, Unit::Count, "1 if no complete scheduled backup has succeeded for 3 intervals, otherwise 0."),
         (CLUSTER_UPGRADES, Unit::Count, "Clusters with a Kubernetes upgrade in progress."),

@@ -36,18 +36,18 @@ fn check_fails(fleet: &Fleet, words: &[&str], expected: &str) -> Result<()> {
 fn drill_shows_its_result_and_a_skipped_one_changes_nothing() -> Result<()> {
     let (fleet, machine) = with_snapshot()?;
     let list = || fleet.run_ok(&["cluster", "snapshot", "list", "prod"]);
-    machine.set_faults("CopyLacksMemory")?;
+    machine.set_fault("CopyLacksMemory")?;
     check_fails(&fleet, &DRILL, "memory is short")?;
     assert_eq!(reason(&fleet)?, "");
-    machine.set_faults("CopyFails")?;
+    machine.set_fault("CopyFails")?;
     check_fails(&fleet, &DRILL, "no matching prefix found")?;
     check_fails(&fleet, &["status"], "has failed its restore drill")?;
     ensure!(list()?.contains("drill failed"));
-    machine.set_faults("CopyLacksKms")?;
+    machine.set_fault("CopyLacksKms")?;
     fleet.run_ok(&DRILL)?;
     assert_eq!(reason(&fleet)?, "PartlyChecked");
     ensure!(list()?.contains("secrets (KMS)") && fleet.muster(&["status"])?.stdout.contains("secrets (KMS)"));
-    machine.set_faults("")?;
+    machine.set_fault("")?;
     fleet.run_ok(&["cluster", "snapshot", "drill", "prod", "1"])?;
     assert_eq!(reason(&fleet)?, "Passed");
     Ok(())
@@ -70,7 +70,7 @@ fn drill_fails_if_the_stored_snapshot_is_damaged() -> Result<()> {
 #[test]
 fn other_job_ends_a_drill_and_does_not_wait_for_it() -> Result<()> {
     let (fleet, machine) = with_snapshot()?;
-    machine.set_faults("CopyHangs")?;
+    machine.set_fault("CopyHangs")?;
     let started = fleet.run_ok(&[&DRILL[..], &["--no-wait", "-o", "json"]].concat())?;
     let started: Value = serde_json::from_str(&started)?;
     muster_tests::eventually("the copy runs", muster_tests::LONG_TIMEOUT, || {

@@ -20,7 +20,9 @@ impl Simulator {
         };
         self.enter(PHASE, job, reporter);
         let result = match self.fault_value("TrialStart=").as_deref() {
-            Some("fails") => return rejected("kube-apiserver: Error: unrecognized feature gate: Simulated"),
+            Some("fails") => {
+                return rejected(r#"kube-apiserver: "command failed" err="unrecognized feature gate: Simulated""#);
+            }
             Some("short") => TrialStart::Inconclusive("the simulated machine has too little memory".to_owned()),
             Some("hangs") => match job.stop.run_until_cancelled(reporter.preempted()).await {
                 Some(()) => TrialStart::Inconclusive(PREEMPTED.to_owned()),

@@ -1,7 +1,7 @@
 //! Restore drills: only an answer about the snapshot is a result, and no other work waits for one.
 
 use muster_state::{
-    command::{JobOutcome, OpenSnapshot, Report, StartDrill, SubmitJob},
+    command::{OpenSnapshot, StartDrill, SubmitJob},
     operation::Kind,
     record::{Job, Outcome},
 };

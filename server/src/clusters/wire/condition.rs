@@ -296,6 +296,7 @@ mod tests {
             ClusterCondition::Drifted,
             ClusterCondition::VirtualIpReady,
             ClusterCondition::EtcdDataIntact,
+            ClusterCondition::RestoreVerified,
         ];
         let kinds = ClusterCondition::VARIANTS.iter().filter(|kind| !omitted.contains(kind));
         assert!(all.iter().map(|it| it.r#type.as_str()).eq(kinds.map(<&str>::from)));

@@ -156,16 +156,18 @@ impl State {
     }
 
     /// Records the end of a job that has run `copy`. Any failure but [`Cause::CopyFailed`] says nothing about the snapshot.
+    /// Returns `None` if the job has no result.
     pub(crate) fn record_copy_job(&mut self, job: &Job, copy: &CopyJob, outcome: &JobOutcome) -> Option<()> {
         let node = self.nodes.get(&job.node)?;
         let (cluster, name) = (node.placement()?.cluster.clone(), node.label());
         if matches!(outcome, JobOutcome::Failed { cause, .. } if cause.parse::<Cause>().ok() != Some(Cause::CopyFailed))
         {
-            return self.abort_copy(job, msg::copy_skipped(&name, &job.evidence.message));
+            self.abort_copy(job, msg::copy_skipped(&name, &job.evidence.message));
+            return None;
         }
-        if self.open_operations(&cluster).any(|operation| runs(job, operation)) {
-            self.record_step_job(job);
-        }
+        // Once its operation has ended, the snapshot may have been pruned.
+        self.open_operations(&cluster).find(|operation| runs(job, operation))?;
+        self.record_step_job(job);
         if copy.purpose == CopyPurpose::Drill {
             let (has_passed, evidence) =
                 (matches!(outcome, JobOutcome::Succeeded { .. }), job.evidence.message.clone());

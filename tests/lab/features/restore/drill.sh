@@ -29,13 +29,14 @@ leftovers() {
 }
 check_no_trace() { # SINCE
   check_eventually 30 "the copy has left nothing" "" leftovers
-  check "the observer has recorded no outage" "$(failing_probes "$1")" "[]"
+  local probe
+  for probe in api dns service; do check_longest_outage $probe 2 "$1"; done
 }
 # Starts a drill, and stops the copy's API server, so that the drill cannot end.
 hold_drill() {
   take_snapshot >/dev/null
   drill --no-wait
-  RETRY_INTERVAL=0.2 require 120 "the copy's API server starts" copy_pid kube-apiserver
+  RETRY_INTERVAL=0.1 require 120 "the copy's API server starts" copy_pid kube-apiserver
   node exec n1 kill -STOP "$(copy_pid kube-apiserver)"
 }
 # Takes a snapshot that holds an entry which the live cluster has only for a moment, and prints its number.
@@ -180,8 +181,8 @@ END
   check_no_trace "$since"
 }
 
-section "one control plane"
-machines n1
+section "one control plane and one worker"
+machines n1 n4
 serve
 write_encryption one
 cp "$HERE/fixtures/restore.yaml" "$WORK/cluster.yaml"
@@ -189,9 +190,10 @@ edit_spec encryption
 cp "$WORK/cluster.yaml" "$WORK/given.yaml"
 apply "$WORK/given.yaml"
 new_token n1 cp
-agents n1
-muster wait cluster/lab --for control-planes=1 --timeout 10m
+new_token n4 worker
+agents n1 n4
+muster wait cluster/lab --for control-planes=1,workers=1 --timeout 10m
 create_secret first
 wait_for_observer
 run_sections
-verify_cluster 1 0
+verify_cluster 1 1

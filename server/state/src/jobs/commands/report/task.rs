@@ -40,8 +40,10 @@ pub(super) fn apply(state: &mut State, job: &Job, outcome: &JobOutcome) {
             state.record_restore_job(&cluster, job);
         }
         (JobArgument::SnapshotCopy(copy), _) => {
-            state.record_copy_job(job, copy, outcome);
-            emit_job_finished(state, job);
+            // A copy that was skipped has not failed.
+            if state.record_copy_job(job, copy, outcome).is_some() {
+                emit_job_finished(state, job);
+            }
         }
         (JobArgument::Snapshot(snapshot), _) => end_snapshot(state, &cluster, job, &snapshot.id),
         (_, JobOutcome::Succeeded { summary, .. }) if job.kind == JobKind::ReconcileControlPlane => {
