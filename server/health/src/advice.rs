@@ -117,10 +117,7 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
     match (kind, condition.reason.as_str()) {
         _ if !condition.fix.is_empty() => condition.fix.clone(),
         (Type::CertificatesValid, _) => fix_certificates(cluster, condition),
-        (Type::RestoreVerified, _) => fix![
-            "fix the cause (docs/clusters/verify-snapshots.md), then" => "muster cluster snapshot take {name}";
-            "and" => "muster cluster snapshot drill {name}";
-        ],
+        (Type::RestoreVerified, _) => fix_drill(&name),
         (_, "Unreachable") => {
             fix![
                 "check that the API server runs, and that either a control plane's agent is connected or the \
@@ -208,6 +205,13 @@ fn fix_external_member(known: &FleetView<'_>, cluster: &Cluster, member: &str) -
         None => fix!["start the members that are down, and check that the control planes reach their client URLs"],
     };
     [start, fix!["etcd is external, so replace a lost member with etcdctl (docs/clusters/external-etcd.md)"]].concat()
+}
+
+fn fix_drill(name: &str) -> Fix {
+    fix![
+        "fix the cause (docs/clusters/verify-snapshots.md), then" => "muster cluster snapshot take {name}";
+        "and" => "muster cluster snapshot drill {name}";
+    ]
 }
 
 fn fix_members(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Fix {
