@@ -111,7 +111,7 @@ def defragment(world, step):
 @action(kinds=["restore-drill"])
 def drill(world, step):
     def has_no_copy(name):
-        return outputs(world, [name], "test -e /var/lib/muster-copy && echo left || echo none").get(name) != "left"
+        return world.lab.on(name, "test -e /var/lib/muster-copy || echo none").stdout.strip() == "none"
 
     if succeeds(world, step, "cluster", "snapshot", "take", CLUSTER) and succeeds(world, step, "cluster", "snapshot", "drill", CLUSTER):
         # A later drill may have begun, but it ends within this time.

@@ -17,7 +17,8 @@ const CONNECT_PATTERNS: [&str; 8] = [
 ];
 
 /// Paths that may contain these patterns, each with a reason.
-const EXEMPT: [(&str, &str); 4] = [
+const EXEMPT: [(&str, &str); 5] = [
+    ("agent/src/host/confinement.rs", "connects to loopback, from a thread in a container's network namespace"),
     ("agent/src/host/pod_network.rs", "connects to one IP address, from a thread in a Pod's network namespace"),
     ("proto/src/generated/", "tonic writes a `connect` that nobody calls"),
     ("server/src/app/sockets.rs", "listens"),

@@ -9,7 +9,7 @@ use serde_json::Value;
 const DRILL: [&str; 4] = ["cluster", "snapshot", "drill", "prod"];
 
 fn with_snapshot() -> Result<(Fleet, Machine)> {
-    let mut fleet = Fleet::of(1)?;
+    let fleet = Fleet::of(1)?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&fleet.servers[0])?;
     let mut machine = fleet.machine("cp1")?;
     machine.paste(&lines[0].line, "")?;

@@ -24,7 +24,7 @@ impl Model {
             if let Some(job) = self.copy_job() {
                 return job;
             }
-            self.run_op(Op::Tick(0));
+            self.run_op(Op::Tick(1));
         }
         panic!("no copy has started\n{}", self.describe());
     }
