@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::conversion::LayoutChange;
 use crate::host::HostLayers;
 use crate::{ClusterSpec, KubeadmFields, Pool, Role, is_default};
 use config_map::{ConfigMapChange, Flag, flags};
@@ -155,6 +156,21 @@ pub struct ConfigurationChange {
     pub cluster: ConfigMapChange,
     /// The change to `kubelet-config`. Muster's leader makes it after all nodes are updated.
     pub kubelet: ConfigMapChange,
+    /// The change of the node's layout, if the generation is a conversion's.
+    #[serde(skip_serializing_if = "is_default")]
+    pub layout: Option<LayoutChange>,
+}
+
+impl ConfigurationChange {
+    /// Applies the change to the documents of `kubeadm-config` and `kubelet-config`.
+    pub fn apply(&self, cluster: &mut Value, kubelet: &mut Value) {
+        if let Some(layout) = &self.layout {
+            layout.edit_cluster(cluster);
+            LayoutChange::edit_kubelet(kubelet);
+        }
+        self.cluster.apply(cluster);
+        self.kubelet.apply(kubelet);
+    }
 }
 
 impl LocalSettings {

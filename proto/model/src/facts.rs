@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::certificates::{CertificateKind, CertificateValidity};
 use crate::configuration::difference::Difference;
 use crate::configuration::encryption::{Encryption, KeyFingerprint};
+use crate::conversion::Layout;
 use crate::install::disk::Disk;
 use crate::{Selector, claim, is_default};
 use fields::{Value, fields};
@@ -227,6 +228,8 @@ fields! {
         drift: Vec<Difference> = "",
         /// The reason why the agent cannot determine `drift`. Empty if it can.
         drift_error: String = "",
+        /// How a joined node differs from kubeadm's layout, or differed before its conversion.
+        layout: Layout = "",
         /// Control plane only: whether the API server runs with `--encryption-provider-config`.
         has_encryption_config: bool = "",
         /// Control plane only: the keys in the API server's encryption configuration. Empty if it has

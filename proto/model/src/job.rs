@@ -130,6 +130,10 @@ pub enum JobKind {
     /// Starts etcd and an API server on a stored etcd snapshot, isolated from the live cluster. Any other job on the
     /// machine ends it.
     RunSnapshotCopy,
+    /// Replaces a control plane's etcd service with a static Pod that is the same member, and rolls back if that fails.
+    ConvertEtcd,
+    /// Gives a node kubeadm's PKI directory and kubelet unit, and rolls back if that fails. Containers keep running.
+    ConvertKubelet,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -242,6 +246,12 @@ pub enum Effect {
     /// A copy of an etcd snapshot has run.
     #[strum(serialize = "an API server on the snapshot has answered")]
     SnapshotCopy,
+    /// The etcd service was replaced, and would not start at the next boot.
+    #[strum(serialize = "the same etcd member answers from a static Pod, and its service is masked")]
+    EtcdPod,
+    /// The kubelet reads the files that kubeadm writes, and would also do so after a reboot.
+    #[strum(serialize = "the kubelet runs with kubeadm's files and reports the settings")]
+    KubeletUnit,
 }
 
 /// The category of a job: a join step, cluster-wide work, or work that a user requests on one node.
@@ -298,6 +308,8 @@ impl JobKind {
             Self::UpgradeAgent => Effect::AgentVersion,
             Self::DefragmentEtcd => Effect::EtcdDatabase,
             Self::RunSnapshotCopy => Effect::SnapshotCopy,
+            Self::ConvertEtcd => Effect::EtcdPod,
+            Self::ConvertKubelet => Effect::KubeletUnit,
             _ => return None,
         })
     }
@@ -335,7 +347,8 @@ impl JobKind {
             // A user waits for the plan that needs the result.
             Self::CheckUpdate | Self::CheckVirtualIp => (JobScope::Cluster, 1),
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
-            Self::UpgradeEtcd | Self::UpdateControlPlane | Self::Patch => (JobScope::Cluster, 45),
+            Self::UpgradeEtcd | Self::UpdateControlPlane | Self::Patch | Self::ConvertEtcd => (JobScope::Cluster, 45),
+            Self::ConvertKubelet => (JobScope::Cluster, 15),
             Self::UpdateKubelet | Self::UpdateKubeconfigs | Self::Reboot => (JobScope::Cluster, 15),
             Self::RepairControlPlane | Self::UpdateControlPlanePki | Self::UpdateKubeletPki => (JobScope::Cluster, 15),
             // A package may build a kernel module.
@@ -384,6 +397,8 @@ impl JobKind {
             | Self::UpdateControlPlanePki
             | Self::UpdateKubeletPki
             | Self::UpgradeAgent
+            | Self::ConvertEtcd
+            | Self::ConvertKubelet
             | Self::Reboot => Some(LockKind::ControlPlane),
             _ => None,
         }

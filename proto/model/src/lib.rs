@@ -39,6 +39,7 @@ pub mod check;
 pub mod claim;
 pub mod condition;
 pub mod configuration;
+pub mod conversion;
 mod diff;
 pub mod document;
 pub mod drift;

@@ -124,10 +124,10 @@ impl Disruption {
             K::RenewCertificates | K::ReconcileControlPlane | K::RepairControlPlane => Some(Self::RestartControlPlane),
             K::UpgradeEtcd | K::UpdateControlPlane => Some(Self::RestartControlPlane),
             K::LeaveControlPlane | K::StopControlPlane => Some(Self::RestartControlPlane),
-            K::UpdateControlPlanePki => Some(Self::RestartControlPlane),
+            K::UpdateControlPlanePki | K::ConvertEtcd => Some(Self::RestartControlPlane),
             // The member serves no request meanwhile.
             K::DefragmentEtcd => Some(Self::RestartControlPlane),
-            K::UpdateKubeletPki => Some(Self::RestartKubelet),
+            K::UpdateKubeletPki | K::ConvertKubelet => Some(Self::RestartKubelet),
             K::UpdateHost | K::UpgradeAgent => Some(Self::ConfigureHost),
             K::Reboot => Some(Self::PowerOff),
             K::Decommission | K::InstallOs => Some(Self::Wipe),

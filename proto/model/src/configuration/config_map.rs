@@ -21,7 +21,7 @@ use leaves::{Leaves, List, is_same, leaves, set};
 const VERSIONS_WITH_FLAG_MAPS: [&str; 2] = ["kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"];
 
 /// A command-line flag of a Kubernetes component.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Flag {
     /// The name, without leading dashes.

@@ -5,10 +5,17 @@ use std::collections::BTreeMap;
 use super::{Dropped, Finding};
 use crate::certificates::CertificateValidity;
 use crate::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
+use crate::configuration::config_map::Flag;
 use crate::configuration::difference::Difference;
 use crate::configuration::encryption::KeyFingerprint;
+use crate::conversion::{EtcdLayout, KUBELET_CONFIGURATION_MAX, Layout};
 use crate::document::INTEGER_MAX;
 use crate::install::disk::Disk;
+
+/// The maximum length of a flag's value in a [`Layout`], in bytes. A list of cipher suites has about 800.
+const FLAG_VALUE_MAX: usize = 1024;
+/// The maximum number of obstacles in a [`Layout`].
+const OBSTACLES_MAX: usize = 8;
 
 /// A label and a value for display. The value is untrusted, so callers must escape control and
 /// invisible characters before printing it.
@@ -199,6 +206,43 @@ impl Value for Difference {
 
     fn cut(&mut self, _: usize) {
         self.enforce_limits();
+    }
+}
+
+/// Displays nothing. Truncation adds an obstacle, because a conversion must not copy a truncated setting.
+impl Value for Layout {
+    fn display_rows(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn texts(&self) -> Vec<&str> {
+        Vec::new()
+    }
+
+    fn cut(&mut self, list_max: usize) {
+        let cut_flags = |flags: &mut Vec<Flag>| {
+            flags.truncate(list_max);
+            for Flag { name, value } in flags {
+                name.cut(list_max);
+                *value = clip_to(value, FLAG_VALUE_MAX);
+            }
+        };
+        let before = self.clone();
+        self.pki_directory.cut(list_max);
+        if let Some(kubelet) = &mut self.kubelet {
+            kubelet.configuration = clip_to(&kubelet.configuration, KUBELET_CONFIGURATION_MAX);
+            cut_flags(&mut kubelet.flags);
+        }
+        if let Some(EtcdLayout { name, version, data_directory, peer_url, ca_pins, flags }) = self.etcd.as_deref_mut() {
+            [name, version, data_directory, peer_url].into_iter().for_each(|text| text.cut(list_max));
+            ca_pins.cut(list_max);
+            cut_flags(flags);
+        }
+        if *self != before {
+            self.obstacles.insert(0, "the settings of the kubelet or of etcd are too large: shorten them".to_owned());
+        }
+        self.obstacles.truncate(OBSTACLES_MAX);
+        self.obstacles.iter_mut().for_each(|text| *text = clip_to(text, TEXT_MAX));
     }
 }
 
