@@ -55,6 +55,7 @@ const SECRET: [&str; 26] = [
     ".muster.admin.v1.AddonSource",
     ".muster.admin.v1.FileContent",
     ".muster.admin.v1.ImportClusterRequest",
+    ".muster.admin.v1.ConvertClusterRequest",
     ".muster.admin.v1.SetClusterCredentialsRequest",
     ".muster.admin.v1.BindBmcRequest",
     ".muster.admin.v1.JoinCommand",

@@ -50,6 +50,7 @@ mod watcher;
 
 pub use crate::maintenance::kubernetes::preflight::check_upgrade;
 pub use import_survey::survey;
+pub(crate) use import_survey::survey_with;
 
 pub use settings::restore_renewals;
 pub use task::run;

@@ -187,6 +187,14 @@ def configure_hosts(world, step):
         verify_real(world, step, f"it has somaxconn={backlog}", has_value, members(world, NODES))
 
 
+@action(kinds=["conversion"])
+def convert(world, step):
+    """The soak's machines have kubeadm's layout, so this must start nothing, whatever else runs."""
+    if succeeds(world, step, "cluster", "convert", CLUSTER, "--yes"):
+        has_layout = lambda it: world.lab.on(it, "test -L /etc/kubernetes/pki || echo yes").stdout.strip() == "yes"
+        verify_real(world, step, "it has kubeadm's PKI directory", has_layout, members(world, NODES))
+
+
 @action(weight=2, kinds=["configuration-change"], needs_kubernetes=True)
 def harmful_setting(world, step):
     """Apply a setting that is valid, but breaks Pods, and take it back later."""

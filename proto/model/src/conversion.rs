@@ -151,6 +151,9 @@ mod tests {
         let pod = EtcdPod { data_directory: "/data".to_owned(), ..EtcdPod::default() };
         let local = json!({ "certificatesDir": PKI_DIRECTORY, "etcd": { "local": { "dataDir": "/data" } } });
         assert_eq!(edited(LayoutChange { etcd: Some(pod) }), local);
-        assert_eq!(edited(LayoutChange::default()), json!({ "certificatesDir": PKI_DIRECTORY, "etcd": before["etcd"] }));
+        assert_eq!(
+            edited(LayoutChange::default()),
+            json!({ "certificatesDir": PKI_DIRECTORY, "etcd": before["etcd"] })
+        );
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod addons;
 mod apply;
 pub(crate) mod args;
+pub(crate) mod convert;
 mod create;
 mod delete;
 pub mod file;
@@ -46,6 +47,7 @@ pub(super) async fn run(
     match command {
         ClusterCommand::Create(args) => Box::pin(create::run(args, session, console)).await?,
         ClusterCommand::Import(args) => Box::pin(import::run(args, session, console)).await?,
+        ClusterCommand::Convert(args) => Box::pin(convert::run(&args, chosen, session, console)).await?,
         ClusterCommand::Apply(args) => Box::pin(apply::run(&args, session, console)).await?,
         ClusterCommand::Validate { file, dirs } => return gitops::validate(&file, &dirs, console),
         ClusterCommand::Schema => return gitops::schema(console),

@@ -105,6 +105,7 @@ pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> 
         (Type::RestoreVerified, _) => format!("an etcd snapshot of {name} has failed its restore drill"),
         (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
         (Type::ConfigurationApplied, "RolloutCancelled") => format!("the rollout of {name} was cancelled"),
+        (Type::ConfigurationApplied, "ConversionCancelled") => format!("{name} is only partly converted"),
         (Type::ConfigurationApplied, "NodesAhead") => format!("the backup is older than the cluster {name}"),
         (Type::ConfigurationApplied, _) => format!("the configuration of {name} is not applied{on}"),
         (Type::Drifted, _) => format!("{name} has drifted from its cluster file{on}"),
@@ -336,6 +337,7 @@ fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> Fix {
         (_, "RolloutCancelled") => {
             fix!["apply the new or the previous cluster file" => "muster cluster apply -f FILE"]
         }
+        (_, "ConversionCancelled") => fix!["finish the conversion" => "muster cluster convert {name}"],
         (_, "NodesAhead") => fix!["apply the current cluster file" => "muster cluster apply -f FILE"],
         (_, "NodesLeftBehind") => {
             fix![

@@ -126,6 +126,7 @@ pub(crate) fn work(cluster: &Cluster) -> &'static str {
     match show::running_rollout(cluster) {
         Some(rollout) if show::is_upgrade(rollout) => "upgrade",
         Some(rollout) if rollout.rotates_ca => "CA rotation",
+        Some(rollout) if rollout.converts_layout => "conversion",
         Some(_) => "rollout",
         None => "maintenance",
     }

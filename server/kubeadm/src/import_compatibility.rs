@@ -18,7 +18,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use muster_model::{KubeadmFields, Role, claim::word};
+use muster_model::{KubeadmFields, Role, claim::word, conversion::LayoutChange};
 use rustls_pki_types::{SubjectPublicKeyInfoDer, pem::PemObject as _};
 use serde_json::Value;
 
@@ -210,6 +210,16 @@ impl Survey {
         self.check_join_prerequisites(&mut verdict.notes);
         distributions::check_installer(self, &mut verdict);
         verdict
+    }
+
+    /// Returns why no control-plane node can be added once the cluster has had this `change` of its layout. `files` has
+    /// the public files of the PKI that Muster stores, by name.
+    #[must_use]
+    pub fn workers_only_after(mut self, change: &LayoutChange, files: &BTreeMap<String, Vec<u8>>) -> Vec<String> {
+        if let Lookup::Found(configuration) = &mut self.configuration {
+            change.edit_cluster(&mut configuration.whole);
+        }
+        self.verdict(true).workers_only.into_iter().chain(self.pki_mismatch(files)).collect()
     }
 
     /// Returns an error message if the imported service account key or front-proxy CA is not the

@@ -41,6 +41,7 @@ pub mod cluster_configuration;
 pub mod cluster_spec;
 pub mod config;
 pub mod controller_rbac;
+pub mod conversion;
 pub mod cross_field_validation;
 pub mod discovery;
 pub mod endpoint;

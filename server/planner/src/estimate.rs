@@ -13,7 +13,7 @@ use muster_state::{
     record::{Cluster, Node, Operation},
 };
 
-use crate::maintenance::passes::{CA_ROTATION, CONFIGURATION, Pass, UPGRADE};
+use crate::maintenance::passes::{CA_ROTATION, CONFIGURATION, CONVERSION, Pass, UPGRADE};
 
 /// The batches after which a stage's own pace replaces the history. The first is a canary, and slower.
 const BATCHES_FOR_PACE: u32 = 3;
@@ -59,10 +59,12 @@ fn guess_s(step: TimedStep, reboots: impl Fn() -> bool) -> u64 {
         TimedStep::Upgrade(Stage::Prepare) => 120,
         TimedStep::Cycle(_) => 300,
         TimedStep::Rotation(_, Stage::ControlPlanes) => 30,
-        TimedStep::Rotation(_, Stage::Kubelets) | TimedStep::KubeconfigSwitch => 10,
+        TimedStep::Rotation(_, Stage::Kubelets)
+        | TimedStep::Conversion(Stage::Kubelets)
+        | TimedStep::KubeconfigSwitch => 10,
         TimedStep::Rotation(..) => 0,
         TimedStep::ProxyRestart => 5,
-        TimedStep::Upgrade(stage) | TimedStep::Configuration(stage) => match stage {
+        TimedStep::Upgrade(stage) | TimedStep::Configuration(stage) | TimedStep::Conversion(stage) => match stage {
             Stage::Check | Stage::Settings => 0,
             Stage::Hosts | Stage::Prepare | Stage::Publish => 10,
             Stage::Snapshot => 20,
@@ -120,6 +122,7 @@ impl<'a> Estimator<'a> {
         let (rollout, current) = cluster.maintenance.running().zip(cluster.maintenance.stage())?;
         let passes = match (&rollout.rotation, rollout.generation()) {
             (Some(_), _) => CA_ROTATION,
+            (None, Some(_)) if cluster.rolling_conversion().is_some() => CONVERSION,
             (None, Some(_)) => CONFIGURATION,
             (None, None) => UPGRADE,
         };

@@ -59,6 +59,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, Cost, &str)] = &[
     (CLUSTERS, Admin, Own, Change, "UpgradeCluster PauseMaintenance ResumeMaintenance RotateClusterCa"),
     (CLUSTERS, Admin, Own, Inspection, "TakeEtcdSnapshot ExportEtcdSnapshot RestoreCluster"),
     (CLUSTERS, Admin, Own, Inspection, "PlanUpgrade PlanCaRotation"),
+    (CLUSTERS, Admin, Own, Inspection, "ConvertCluster"),
     (CLUSTERS, Admin, Own, Change, "OpenEtcdSnapshot"),
     // Only the user whose OpenEtcdSnapshot was audited may read the copy.
     (CLUSTERS, Admin, Own, Stream, "GetSnapshotResource"),

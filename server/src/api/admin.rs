@@ -49,6 +49,7 @@ muster_proto::impl_service!(
     /// Clusters, their rollouts and their etcd.
     impl ClusterService for Admin {
         type PlanUpgradeStream = ResponseStream<RolloutPlan>;
+        type ConvertClusterStream = ResponseStream<ConversionPlan>;
         type PlanCaRotationStream = ResponseStream<CaRotationPlan>;
         type RestoreClusterStream = ResponseStream<RestorePlan>;
         type TakeEtcdSnapshotStream = ResponseStream<EtcdSnapshot>;
@@ -121,6 +122,13 @@ muster_proto::impl_service!(
 
         async fn upgrade_cluster(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<OperationList> {
             maintenance::api::upgrade(&self.server, confine(&self.server, request)?).await
+        }
+
+        async fn convert_cluster(
+            &self,
+            request: Request<ConvertClusterRequest>,
+        ) -> RpcResult<ResponseStream<ConversionPlan>> {
+            clusters::api::convert::convert(&self.server, confine(&self.server, request)?)
         }
 
         async fn pause_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {

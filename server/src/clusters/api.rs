@@ -1,6 +1,7 @@
 //! RPCs that create, apply, list and delete clusters, remove etcd members and list locks.
 
 pub(crate) mod apply;
+pub(crate) mod convert;
 pub(crate) mod import;
 
 use muster_proto::admin::v1::{

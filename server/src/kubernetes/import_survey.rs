@@ -47,8 +47,15 @@ const UNVERSIONED_KUBELET_CONFIG_MINOR: u32 = 24;
 /// Returns a message if the kubeconfig is invalid, a required request fails, or the kubeadm
 /// configuration cannot be parsed.
 pub async fn survey(kubeconfig: &ClusterLogin) -> Result<Survey, String> {
-    let client = connect(kubeconfig)?;
     let failed = |error: LinkError| format!("{}: {error}{}", kubeconfig.server, advice(&error));
+    Box::pin(survey_with(connect(kubeconfig)?, &failed)).await
+}
+
+/// Inspects a cluster like [`survey`], through `client`. `failed` describes the failure of a required request.
+pub(crate) async fn survey_with(
+    client: Client,
+    failed: &(dyn Fn(LinkError) -> String + Sync),
+) -> Result<Survey, String> {
     let version = with_timeout("version", client.apiserver_version()).await.map_err(failed)?.git_version;
     let configuration = match entry(&client, CONFIG_MAP, KEY).await {
         Ok(text) => Lookup::Found(ClusterConfiguration::parse(&text).map_err(|err| err.to_string())?),

@@ -227,6 +227,35 @@ pub fn next(
     })
 }
 
+/// Returns the generations that convert `cluster`, which has no pending ones, to the spec `spec`.
+///
+/// The first keeps the endpoint. A second follows if the endpoint changes, or if nodes move to it from
+/// `local_addresses`.
+///
+/// # Errors
+/// Returns an error if the managed files cannot be decrypted or sealed.
+pub fn for_conversion(
+    sealer: &Sealer,
+    (cluster, observed): (&Cluster, &Observed),
+    spec: &ClusterSpec,
+    local_addresses: &BTreeSet<String>,
+) -> anyhow::Result<Vec<Generation>> {
+    let published = &cluster.configuration.published;
+    let contents = open(sealer, cluster, published)?;
+    let key =
+        hmac::Key::new(hmac::HMAC_SHA256, &Secret::FileHashKey(&cluster.id).open(sealer, &cluster.file_hash_key)?);
+    let last = Settings::from_spec(spec, |name| contents.get(name).map_or(0, |content| content_hash(&key, content)))
+        .with_former_endpoints(&(&observed.used_endpoints | local_addresses));
+    let former_endpoints = published.settings.former_endpoints.clone();
+    let mut all = vec![Settings { former_endpoints, ..last.clone().with_endpoint_of(&published.settings) }, last];
+    all.dedup();
+    let generation = |(settings, number): (Settings, u64)| {
+        let files = (!contents.is_empty()).then(|| seal(sealer, cluster, number, &contents)).transpose()?;
+        Ok(Generation { number, settings, files, encryption_keys: published.encryption_keys.clone(), started: false })
+    };
+    all.into_iter().zip(observed.next_number(cluster)..).map(generation).collect()
+}
+
 fn seal(sealer: &Sealer, cluster: &Cluster, number: u64, contents: &Contents) -> anyhow::Result<SealedSecret> {
     let plain: BTreeMap<&str, &str> = contents.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
     let plain = Zeroizing::new(serde_json::to_vec(&plain)?);

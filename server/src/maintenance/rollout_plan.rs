@@ -3,6 +3,7 @@
 
 mod blockers;
 mod configuration;
+mod conversion;
 #[cfg(test)]
 mod tests;
 mod warnings;
@@ -120,7 +121,7 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
     let repair = |names| format!("return the components that are down to the files that Muster last applied: {names}");
     let restart = inputs.estimator().batch(TimedStep::Configuration(Stage::ControlPlanes));
     let mut steps = Vec::from_iter(repaired.as_ref().map(|names| step(CONFIGURATION, repair(names), restart)));
-    steps.extend(configuration::steps(&inputs));
+    steps.extend(conversion::steps(&inputs).unwrap_or_else(|| configuration::steps(&inputs)));
     steps.extend(request.releases.iter().flat_map(|release| inputs.steps(release)));
     let mut plan = RolloutPlan { from, cluster: cluster.spec.name.clone(), machines, steps, ..RolloutPlan::default() };
     plan.is_repair = repaired.is_some() && inputs.adds_no_change();
@@ -144,6 +145,7 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
         configuration::check_sysctl_overrides(&inputs, &mut plan);
         configuration::check_ignored_registries(&inputs, &mut plan);
         configuration::check_nodes_ahead(&inputs, &mut plan);
+        conversion::check(&inputs, &mut plan);
     }
     plan
 }
@@ -199,6 +201,10 @@ impl<'a> Inputs<'a> {
     /// kubelet, or both. Ignores version upgrades.
     fn configures(&self, node: &Node) -> Parts {
         let outdated = self.expected.outdated(node, self.request.options.overwrite_drift);
+        if self.cluster.configuration.conversion.is_some() {
+            // Its kubelets restart without a drain, and replace the files that override their settings.
+            return Parts { control_plane: node.is_control_plane(), kubelet: false, host: false, ..outdated };
+        }
         if self.generations.is_empty() { Parts::default() } else { outdated }
     }
 

@@ -265,9 +265,11 @@ fn upgrade(upgrade: &Rollout, machines: &[NodeView]) -> WireUpgrade {
         ended: timestamp(upgrade.ended_ms),
         cancelled: upgrade.cancelled,
         rotates_ca: upgrade.rotation.is_some(),
+        converts_layout: upgrade.is_conversion,
         generation: upgrade.last_generation,
         machines: count(machines, |machine| {
-            machine.result != UpdateResult::None || machine.needs.contains(JobKind::UpdateKubelet)
+            let jobs = [JobKind::UpdateKubelet, JobKind::ConvertKubelet];
+            machine.result != UpdateResult::None || jobs.into_iter().any(|job| machine.needs.contains(job))
         }),
         machines_done: count(machines, is_updated),
     }

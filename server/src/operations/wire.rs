@@ -95,7 +95,9 @@ impl<'a> Renderer<'a> {
     fn add_progress(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
         match operation.kind {
             Kind::CaRotation if cluster.rolling_rotation().is_none() => await_confirmation(wire, cluster),
-            Kind::Upgrade | Kind::ConfigurationChange | Kind::CaRotation => self.rollout(wire, cluster),
+            Kind::Upgrade | Kind::ConfigurationChange | Kind::CaRotation | Kind::Conversion => {
+                self.rollout(wire, cluster)
+            }
             Kind::Drain | Kind::Reboot | Kind::Uncordon | Kind::Removal => self.cycles(wire, cluster, operation),
             kind if kind.drains() => self.drained_steps(wire, cluster, operation),
             Kind::CertificateRenewal => self.renewal(wire, cluster, operation),

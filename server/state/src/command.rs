@@ -25,6 +25,7 @@ pub use crate::clusters::commands::SetCredentials;
 pub use crate::clusters::commands::create_cluster::CreateCluster;
 pub use crate::clusters::commands::update_cluster::UpdateCluster;
 pub use crate::configuration::commands::{RecordConfigMapDrift, RecordPublication};
+pub use crate::conversion::commands::{ConvertCluster, EtcdCa};
 pub use crate::csr::commands::decide_csr::DecideCsr;
 pub use crate::drift::commands::RecordDriftCheck;
 pub use crate::drift::commands::RecordSettings;
@@ -354,6 +355,7 @@ commands! {
     RecordDriftCheck: Changes, NoGrant -> (),
     RecordClusterVersion: Changes, NoGrant -> (),
     StartRollout: Changes, GrantsUnlisted -> (),
+    ConvertCluster: Adds, GrantsUnlisted -> (),
     ControlMaintenance: Spares, NoGrant -> (),
     MaintainNodes: Changes, NoGrant -> (),
     UpgradeAgents: Changes, NoGrant -> (),

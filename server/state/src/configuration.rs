@@ -437,6 +437,8 @@ impl State {
         let condition = if cluster.configuration.rolled_back {
             let restored = cluster.configuration.published.number;
             Condition::new(False, "Restored", format!("a restore returned the cluster to generation {restored}"))
+        } else if cluster.configuration.conversion.is_some() {
+            Condition::new(False, "ConversionCancelled", "the conversion to kubeadm's layout was cancelled")
         } else if cluster.configuration.is_deferred {
             self.deferred_condition(cluster)
         } else if !cluster.configuration.pending.is_empty() {

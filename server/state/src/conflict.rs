@@ -6,6 +6,7 @@ use strum::{Display, VariantArray};
 use crate::{
     PauseReason,
     message::{Message, msg},
+    operation::Kind,
     record::{Cluster, Node},
 };
 
@@ -79,7 +80,7 @@ pub enum OpenWork {
     OutdatedRecords,
     /// Any other pause that Muster has set.
     SafetyPause,
-    /// A running upgrade.
+    /// A running upgrade, or a conversion to kubeadm's layout.
     Upgrade,
     /// A running configuration change.
     ConfigurationChange,
@@ -203,8 +204,8 @@ impl OpenWork {
             Self::Restore => cluster.is_restoring(),
             Self::ChangedData => cluster.has_changed_data(),
             Self::OutdatedRecords | Self::SafetyPause => self.pause(cluster).is_some(),
-            Self::Upgrade => rollout.is_some_and(|rollout| !rollout.releases.is_empty()),
-            Self::ConfigurationChange => rollout.is_some_and(|rollout| rollout.releases.is_empty()),
+            Self::Upgrade => rollout.is_some_and(|rollout| rollout.kind() != Kind::ConfigurationChange),
+            Self::ConfigurationChange => rollout.is_some_and(|rollout| rollout.kind() == Kind::ConfigurationChange),
             Self::RotationPass => cluster.rolling_rotation().is_some(),
             Self::StoppedRotation => cluster.pki.rotation.is_some() && cluster.rolling_rotation().is_none(),
             Self::Removal => node.is_some_and(|node| node.maintenance.removal.is_some()),

@@ -46,6 +46,7 @@ pub mod clusters;
 pub mod command;
 pub mod configuration;
 pub mod conflict;
+pub mod conversion;
 pub mod csr;
 pub mod disruption;
 pub mod drift;

@@ -67,6 +67,8 @@ pub enum Kind {
     RestoreDrill,
     /// The start of etcd and an API server on a stored snapshot, which its requester then reads.
     SnapshotOpen,
+    /// A rollout that converts an adopted cluster to kubeadm's layout.
+    Conversion,
 }
 
 impl Kind {
@@ -84,7 +86,7 @@ impl Kind {
             Self::Defragmentation => const { &[observed(Job(JobKind::DefragmentEtcd))] },
             Self::RestoreDrill | Self::SnapshotOpen => const { &[observed(Job(JobKind::RunSnapshotCopy))] },
             Self::Patch => const { &[observed(Job(JobKind::PreparePatch)), observed(Cycle(JobKind::Patch))] },
-            Self::Upgrade | Self::ConfigurationChange | Self::CaRotation => &[],
+            Self::Upgrade | Self::ConfigurationChange | Self::CaRotation | Self::Conversion => &[],
             Self::Drain | Self::Reboot | Self::Uncordon | Self::Removal | Self::Replacement => &[],
             Self::CertificateRenewal | Self::Restore | Self::Install => &[],
             Self::Power | Self::Fence | Self::Unfence | Self::Provision | Self::Reinstall => &[],

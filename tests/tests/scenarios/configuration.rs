@@ -23,20 +23,20 @@ fn with_max_pods(file: &str) -> String {
     file.replace("role: worker", "role: worker\n      kubelet: { maxPods: 200 }")
 }
 
-fn apply(fleet: &Fleet, text: &str, options: &[&str]) -> Result<Output> {
+pub(crate) fn apply(fleet: &Fleet, text: &str, options: &[&str]) -> Result<Output> {
     let path = fleet.servers[0].home().join("changed.yaml");
     fs::write(&path, text)?;
     fleet.muster(&[&["cluster", "apply", "-f", &*path.to_string_lossy()], options].concat())
 }
 
-fn apply_ok(fleet: &Fleet, text: &str, options: &[&str]) -> Result<String> {
+pub(crate) fn apply_ok(fleet: &Fleet, text: &str, options: &[&str]) -> Result<String> {
     let output = apply(fleet, text, options)?;
     ensure!(output.code == 0, "{output:?}");
     Ok(output.stdout + &output.stderr)
 }
 
 /// Returns the sorted names of the nodes that were given a job of this kind, once per job.
-fn nodes_with_job(fleet: &Fleet, kind: &str) -> Result<Vec<String>> {
+pub(crate) fn nodes_with_job(fleet: &Fleet, kind: &str) -> Result<Vec<String>> {
     let jobs = fleet.json(&["job", "list"])?;
     let of_kind = jobs["items"].as_array().into_iter().flatten().filter(|job| job["kind"] == kind);
     let mut names: Vec<String> = of_kind.filter_map(|job| job["nodeName"].as_str().map(str::to_owned)).collect();

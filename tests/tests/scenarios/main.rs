@@ -19,6 +19,7 @@ mod conditions;
 mod configuration;
 mod connecting;
 mod contexts;
+mod conversion;
 mod copied_keys;
 mod demo;
 mod discovery;

@@ -222,6 +222,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
         ClusterCommand::List { .. } => accepts(CLIENT, TABLE),
         ClusterCommand::Describe { name } | ClusterCommand::AcceptData { name, .. } => named(name, NAMED),
+        ClusterCommand::Convert(args) => optional(&args.name),
         ClusterCommand::Renew { name, .. } => optional(name),
         ClusterCommand::Pause(args) | ClusterCommand::Resume(args) => selected(&args.clusters, NAMED),
         ClusterCommand::Upgrade(args) => selected(&args.change.clusters, NAMED),

@@ -32,6 +32,7 @@ muster_proto::impl_service!(
     /// Clusters, their rollouts and their etcd.
     impl ClusterService for Fake {
         type PlanUpgradeStream = Items<RolloutPlan>;
+        type ConvertClusterStream = Items<ConversionPlan>;
         type PlanCaRotationStream = Items<CaRotationPlan>;
         type RestoreClusterStream = Items<RestorePlan>;
         type TakeEtcdSnapshotStream = Items<EtcdSnapshot>;
@@ -130,6 +131,10 @@ muster_proto::impl_service!(
         }
 
         async fn upgrade_cluster(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<OperationList> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
+        async fn convert_cluster(&self, _: Request<ConvertClusterRequest>) -> RpcResult<Items<ConversionPlan>> {
             Err(Refusal::unimplemented("tested against a real server"))
         }
 

@@ -21,6 +21,12 @@ pub enum ClusterCommand {
     /// A kubeconfig is enough to adopt the existing nodes and to add workers. Adding control-plane
     /// nodes also requires the cluster's PKI.
     Import(ImportArgs),
+    /// Convert an adopted Kubespray cluster to kubeadm's layout, after confirming the plan, and wait
+    ///
+    /// The kubelets' settings move into the cluster file, each etcd service becomes a static Pod, and
+    /// the PKI gets kubeadm's paths. No node is drained. Run the command again to continue a conversion
+    /// that was cancelled. Do not run Kubespray on the cluster afterwards.
+    Convert(super::convert::ConvertArgs),
     /// Create or update clusters from files
     ///
     /// Changes to a running cluster are rolled out to its nodes. The command prints the plan, and

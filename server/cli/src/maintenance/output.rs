@@ -56,7 +56,13 @@ pub(crate) fn plan_with_goal(name: &str, goal: &str, plan: &RolloutPlan) -> Stri
 fn rollout_progress(rollout: &Rollout) -> String {
     let Rollout { to, generation, machines, machines_done, .. } = rollout;
     let upgrades = is_upgrade(rollout);
-    let goal = if upgrades { format!("upgrade to {to}") } else { format!("configuration generation {generation}") };
+    let goal = if upgrades {
+        format!("upgrade to {to}")
+    } else if rollout.converts_layout {
+        "conversion".to_owned()
+    } else {
+        format!("configuration generation {generation}")
+    };
     let Some(stage) = rollout.stages.last() else { return format!("{goal}: starting") };
     if rollout.rotates_ca {
         return format!("CA rotation, {} pass: {}", stage.version, stage.name);
@@ -78,6 +84,8 @@ fn rollout_summary(rollout: &Rollout) -> String {
     }
     let goal = if rollout.rotates_ca {
         "CA rotation".to_owned()
+    } else if rollout.converts_layout {
+        "conversion".to_owned()
     } else if is_upgrade(rollout) {
         format!("{} to {}", rollout.from, rollout.to)
     } else {

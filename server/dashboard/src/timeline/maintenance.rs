@@ -45,6 +45,8 @@ pub(crate) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
     });
     let goal = if rollout.rotates_ca {
         "new CAs".to_owned()
+    } else if rollout.converts_layout {
+        "kubeadm's layout".to_owned()
     } else if show::is_upgrade(rollout) {
         rollout.to.clone()
     } else {

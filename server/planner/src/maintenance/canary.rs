@@ -15,7 +15,7 @@ use super::Agent;
 /// Nodes that get the same change, and share a canary. Pools are indexes into the cluster's spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CanaryGroup {
-    /// The kubelets of a pool, in the rollout's current run.
+    /// The kubelets of a pool, or their conversion, in the rollout's current run.
     Kubelets(usize),
     /// The host settings of a pool, in the rollout's current run.
     HostSettings(usize),

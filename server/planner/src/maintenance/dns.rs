@@ -9,7 +9,7 @@ use muster_state::{
     disruption::{Disruption, Override, rules},
     maintenance::record::Stage,
     message::ToMessage as _,
-    record::{Cluster, JobKind, Operation, OperationStep},
+    record::{Cluster, JobKind, JobKinds, Operation, OperationStep},
 };
 
 use super::DnsView;
@@ -55,7 +55,8 @@ fn need_of_rollout(state: &State, cluster: &Cluster) -> Option<DnsNeed> {
         return None;
     }
     let needs = cluster.needs();
-    state.nodes_of(&cluster.id).any(|node| needs(node).contains(JobKind::UpdateKubeconfigs)).then_some(need)
+    let restarts = |jobs: JobKinds| jobs.contains(JobKind::UpdateKubeconfigs) || jobs.contains(JobKind::ConvertKubelet);
+    state.nodes_of(&cluster.id).any(|node| restarts(needs(node))).then_some(need)
 }
 
 /// Returns the need of a rollout to know the replicas' Nodes, which it drains last.

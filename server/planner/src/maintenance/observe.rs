@@ -23,7 +23,7 @@ use muster_state::{
 
 use super::{
     Activity, Agent, Etcd, Exemption, Health, NodeView, PoolView, Recovery, RolloutView, UpdateResult, View, dns,
-    passes::{CA_ROTATION, CONFIGURATION, UPGRADE},
+    passes::{CA_ROTATION, CONFIGURATION, CONVERSION, UPGRADE},
     steps::{self, Steps},
     tasks,
 };
@@ -113,6 +113,8 @@ fn rollout_view(state: &State, cluster: &Cluster, machines: &[NodeView], now_ms:
             CA_ROTATION
         } else if cluster.rolling_rotation().is_some() {
             &CA_ROTATION[1..]
+        } else if cluster.rolling_conversion().is_some() {
+            CONVERSION
         } else if generation.is_some() {
             CONFIGURATION
         } else {
@@ -189,6 +191,7 @@ fn node_view(state: &State, cluster: &Cluster, node: &Node, needs: JobKinds, now
         needs,
         result: match rollout {
             Some(rollout) if node.has_done(rollout, JobKind::UpdateKubelet) => UpdateResult::Updated,
+            Some(rollout) if node.has_done(rollout, JobKind::ConvertKubelet) => UpdateResult::Updated,
             Some(rollout) if node.is_left_behind(rollout) => UpdateResult::LeftBehind,
             Some(_) | None => UpdateResult::None,
         },

@@ -1,4 +1,4 @@
-//! The lists of passes that make up upgrades, configuration changes and CA rotations.
+//! The lists of passes that make up upgrades, configuration changes, conversions and CA rotations.
 
 use muster_state::{disruption::Disruption, maintenance::record::Stage, record::JobKind};
 
@@ -107,6 +107,18 @@ pub const CONFIGURATION: &[(Stage, Pass)] = &[
     (Stage::Kubelets, Pass::new(Nodes::ControlPlanes, JobKind::UpdateKubeconfigs)),
     (Stage::Kubelets, Pass::new(Nodes::All, JobKind::UpdateKubeconfigs)),
     (Stage::Kubelets, KUBELETS),
+    (Stage::Publish, Pass::wait_for(Gate::Published)),
+];
+
+/// The passes for the generation that converts a cluster to kubeadm's layout. The API servers move to their local etcd
+/// members only once all members are static Pods. No node is drained.
+pub const CONVERSION: &[(Stage, Pass)] = &[
+    (Stage::Check, Pass::wait_for(Gate::Preconditions)),
+    (Stage::Prepare, PREPARE),
+    (Stage::Snapshot, Pass::wait_for(Gate::Snapshot)),
+    (Stage::Etcd, Pass::new(Nodes::ControlPlanes, JobKind::ConvertEtcd).with_late_nodes()),
+    (Stage::ControlPlanes, CONTROL_PLANES),
+    (Stage::Kubelets, Pass::new(Nodes::CanariesFirst, JobKind::ConvertKubelet)),
     (Stage::Publish, Pass::wait_for(Gate::Published)),
 ];
 

@@ -30,11 +30,12 @@ pub fn plan_covering<'a>(
     coverage: Coverage,
     now_ms: u64,
 ) -> Option<MaintenancePlan<'a>> {
-    // The other stages and the operations' steps choose among all nodes.
-    let takes_turns =
-        cluster.maintenance.stage().is_none_or(|stage| stage == Stage::Kubelets) && !steps::are_open(state, cluster);
+    // The other stages, a conversion and the operations' steps choose among all nodes.
+    let takes_turns = cluster.maintenance.stage().is_none_or(|stage| stage == Stage::Kubelets)
+        && cluster.rolling_conversion().is_none()
+        && !steps::are_open(state, cluster);
     // No node is drained until all use the new endpoint.
-    let switches_endpoint = cluster.rolling_generation().is_some_and(|it| cluster.configuration.switches_endpoint(it));
+    let switches_endpoint = cluster.rolling_generation().is_some_and(|it| cluster.configuration.retires_address(it));
     if coverage == Coverage::All || !takes_turns || switches_endpoint {
         return plan(state, cluster, now_ms);
     }

@@ -65,6 +65,8 @@ fn observe_canaries(view: &View) -> Canaries {
             canaries.observe(CanaryGroup::Kubelets(node.pool), Trial::of_cycle(cycle, node.agent));
         } else if node.result == UpdateResult::Updated {
             canaries.observe(CanaryGroup::Kubelets(node.pool), Trial::Passed);
+        } else if node.activity == Activity::Running(JobKind::ConvertKubelet) {
+            canaries.observe(CanaryGroup::Kubelets(node.pool), Trial::Running);
         }
         if node.proves_host_settings {
             canaries.observe(CanaryGroup::HostSettings(node.pool), Trial::Passed);

@@ -50,7 +50,7 @@ impl Impact {
             K::InstallOs | K::TakeSnapshot | K::PrepareRestore | K::DiscardRestore => Self::None,
             K::ReissueKubeletCertificate | K::ImportImages | K::PrepareHost | K::PreparePatch => Self::None,
             K::RunSnapshotCopy => Self::None,
-            K::UpdateHost | K::UpdateKubeletPki | K::UpgradeAgent => Self::Runtime,
+            K::UpdateHost | K::UpdateKubeletPki | K::ConvertKubelet | K::UpgradeAgent => Self::Runtime,
             kind if kind.is_step() || kind.prepares_update() => Self::None,
             _ => Self::Restart,
         }
@@ -287,7 +287,7 @@ impl Model {
             _ if job.has_trial_start() => return self.try_api_server(at),
             (kind, _) if kind.updates_pki() => return self.update_pki(at, kind),
             (JobKind::PrepareHost | JobKind::UpdateHost, _) => return self.configure_host(at, job),
-            (JobKind::UpdateKubelet | JobKind::UpdateControlPlane, argument) => {
+            (JobKind::UpdateKubelet | JobKind::ConvertKubelet | JobKind::UpdateControlPlane, argument) => {
                 return self.update(at, job.kind, argument);
             }
             _ => {}
@@ -390,7 +390,7 @@ impl Model {
                 (disk.api_server_version, disk.certificates) = (target.version, Certificates::Valid);
             }
             (_, None) => {}
-            (JobKind::UpdateKubelet, Some((content, applied))) => {
+            (JobKind::UpdateKubelet | JobKind::ConvertKubelet, Some((content, applied))) => {
                 (disk.content.max_pods, disk.applied.kubelet) = (content.max_pods, applied.kubelet);
             }
             (_, Some((content, applied))) => {

@@ -12,6 +12,7 @@ mod agent;
 mod ca_rotation;
 mod cluster;
 mod conflicts;
+mod conversion;
 mod deadlocks;
 mod drill;
 mod invariants;

@@ -46,6 +46,7 @@ impl Model {
             Op::OpenWindow | Op::Rewrite => true,
             Op::Follow(_) => printed.contains("the clusters env=staging"),
             Op::AcceptData => printed.contains("muster cluster accept-data"),
+            Op::Convert => printed.contains("muster cluster convert"),
             Op::RotateCa(Mode::Compromised) => printed.contains("--compromised"),
             Op::RotateCa(_) => printed.contains("muster cluster rotate-ca"),
             Op::Resume => printed.contains("muster cluster resume"),

@@ -43,6 +43,7 @@ impl Model {
             // A skip lasts until the rollout ends, whatever file is applied.
             || self.memory.nodes.iter().any(|it| it.is_skipped)
             || self.cluster().pki.rotation.is_some()
+            || self.cluster().configuration.conversion.is_some()
             || (has_failure && self.cluster().maintenance.running().is_none())
             || self.cluster().is_restoring();
         if self.violation.is_some() || is_blocked || !is_healthy || self.healthy_members() < self.world.etcd.len() {
@@ -83,6 +84,7 @@ impl Model {
             (self.memory.is_window_closed, Op::OpenWindow),
             (self.memory.follows_staging && cluster.maintenance.running().is_some(), Op::Follow(Staging::Upgraded)),
             (cluster.has_changed_data(), Op::AcceptData),
+            (cluster.configuration.conversion.is_some() && cluster.maintenance.running().is_none(), Op::Convert),
             (self.world.state.why_keys_are_stale(cluster).is_some(), Op::RotateCa(Mode::Compromised)),
             (cluster.pki.rotation.is_some(), Op::RotateCa(Mode::Unspecified)),
             (cluster.maintenance.paused || cluster.safety_pause().is_some() || holds_joins, Op::Resume),

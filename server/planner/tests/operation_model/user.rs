@@ -74,6 +74,8 @@ pub(super) enum Op {
     /// Rolls out what is pending without applying a file, as `muster cluster upgrade` does.
     Roll,
     Upgrade(Urgency),
+    /// Starts a conversion to kubeadm's layout, or continues one.
+    Convert,
     /// Writes every stored object again.
     Rewrite,
     /// Starts a restore drill on the newest snapshot.
@@ -188,6 +190,8 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
     let others = [
         vec![Op::Upgrade(Normal)],
         vec![Op::CloseWindow, Op::Upgrade(Now)],
+        vec![Op::Convert],
+        vec![Op::Inject(control_plane, Fault::FailingJob), Op::Convert],
         vec![Op::RelaxLimits, Op::Inject(worker, Fault::FailingJob), Op::Apply(Edit::Kubelet)],
         vec![Op::Apply(Edit::Kubelet)],
         vec![Op::Apply(Edit::Host)],
@@ -297,6 +301,7 @@ impl Model {
             Op::Roll => self.start_rollout(&[], Urgency::Normal),
             Op::Upgrade(urgency) => self.start_rollout(&[NEXT_VERSION], urgency),
             Op::Rewrite => self.rewrite(),
+            Op::Convert => self.convert(),
             Op::Drain(at, urgency) => self.maintain_node(at, NodeAction::Drain, urgency),
             Op::Reboot(at, urgency) => self.maintain_node(at, NodeAction::Reboot, urgency),
             Op::RestartKubelet(at, urgency) => self.maintain_node(at, NodeAction::RestartKubelet, urgency),
@@ -307,10 +312,7 @@ impl Model {
             Op::Remove(at, urgency) => self.remove(at, urgency, BTreeSet::new()),
             Op::RemovePoweredOff(at) if !self.machines[at].is_off() => {}
             Op::RemovePoweredOff(at) => self.remove(at, Urgency::Normal, [self.machines[at].id.clone()].into()),
-            Op::RemoveMember(at) => {
-                let member = self.machines[at].disk.member.clone().unwrap_or_default();
-                self.propose(RemoveEtcdMember { cluster, member, reason: String::new() });
-            }
+            Op::RemoveMember(at) => self.remove_etcd_member(at),
             Op::Uncordon(at) => self.maintain_node(at, NodeAction::Uncordon, Urgency::Normal),
             Op::Skip(at) => self.maintain_node(at, NodeAction::Skip, Urgency::Normal),
             Op::Retry(at) => _ = self.propose(RetryNode { node: self.machines[at].id.clone(), automatic: false }),
@@ -404,6 +406,11 @@ impl Model {
         key.into_iter().for_each(|key| self.data.objects = [key].into());
     }
 
+    fn remove_etcd_member(&mut self, at: usize) {
+        let member = self.machines[at].disk.member.clone().unwrap_or_default();
+        self.propose(RemoveEtcdMember { cluster: self.world.cluster.clone(), member, reason: String::new() });
+    }
+
     fn consent_to_wipe(&mut self, at: usize) {
         let (node, facts_revision) = (self.machines[at].id.clone(), self.node(at).map_or(0, |it| it.facts_revision));
         self.request(WipeDisk { node, disks: [DISK.into()].into(), facts_revision }, |_| ());
@@ -469,7 +476,7 @@ impl Model {
         Ok(())
     }
 
-    fn plan_rollout(
+    pub(super) fn plan_rollout(
         &mut self,
         request: StartRollout,
         cluster: Cluster,
@@ -483,7 +490,7 @@ impl Model {
         Ok((!plan.unchanged || is_running).then_some(StartRollout { from: plan.from, ..request }))
     }
 
-    fn start_rollout(&mut self, versions: &[&str], urgency: Urgency) {
+    pub(super) fn start_rollout(&mut self, versions: &[&str], urgency: Urgency) {
         let mut request = StartRollout::automatic(self.cluster());
         request.releases = versions.iter().map(|it| Release { version: (*it).into(), files: Vec::new() }).collect();
         request.options.ignores_window = urgency == Urgency::Now;

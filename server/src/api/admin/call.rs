@@ -54,6 +54,7 @@ impl_mutating_request!(
     RenewCertificatesRequest,
     RotateClusterCaRequest,
     UpgradeClusterRequest,
+    ConvertClusterRequest,
     RestoreClusterRequest,
     MaintenanceRequest,
     PinEtcdSnapshotRequest,

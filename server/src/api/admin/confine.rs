@@ -117,6 +117,7 @@ names! {
     RenewCertificatesRequest { cluster: cluster }
     RotateClusterCaRequest { cluster: cluster }
     UpgradeClusterRequest { cluster: cluster }
+    ConvertClusterRequest { cluster: cluster }
     MaintenanceRequest { cluster: cluster }
     BmcRequest { cluster: cluster }
     ListBmcsRequest { cluster: cluster }

@@ -4,7 +4,7 @@
 mod impact;
 mod rollout;
 mod running_cluster_check;
-mod virtual_ip;
+pub(super) mod virtual_ip;
 
 use muster_kubeadm::{import_compatibility, subnets};
 use muster_model::{KubeadmFields, configuration::files::STORED_SOURCE, release::Release};

@@ -78,7 +78,8 @@ async fn survey_cluster(kubeconfig: &ClusterLogin) -> Result<Survey, OperationEr
     })
 }
 
-fn pki_files(files: Vec<PkiFile>) -> Result<PkiFiles, OperationError> {
+/// Takes the files of a request. Fails if they exceed their limits.
+pub(super) fn pki_files(files: Vec<PkiFile>) -> Result<PkiFiles, OperationError> {
     let (file_count, mut accepted, mut problem) = (files.len(), PkiFiles::default(), None);
     for PkiFile { name, content } in files {
         if name.is_empty() || name.len() > PKI_NAME_MAX {

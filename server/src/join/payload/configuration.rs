@@ -5,7 +5,7 @@ use muster_model::{
     configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange},
     maintenance::upgrade::Target,
 };
-use muster_state::record::{Cluster, Generation, JobInput, Pool};
+use muster_state::record::{Cluster, Generation, JobInput, JobKind, Pool};
 
 use super::{File, Payload, Records};
 use crate::{context::Server, maintenance::generations};
@@ -59,7 +59,11 @@ pub(super) fn render(server: &Server, records: &Records, target: &Target) -> any
         former_endpoints: generation.settings.former_endpoints.clone(),
         cluster: configuration.change(generation, |settings| &settings.cluster, target.overwrite_drift),
         kubelet: configuration.change(generation, |settings| &settings.kubelet, target.overwrite_drift),
+        layout: configuration.conversion_in(generation.number).map(|conversion| conversion.layout.clone()),
     };
+    if records.job.kind == JobKind::ConvertEtcd {
+        files.extend(super::pki_files::etcd_ca(server, cluster)?);
+    }
     files.push(File { transient: true, ..File::persistent(CHANGE_PATH, 0o600, &serde_json::to_string(&change)?) });
     Ok(Payload { files, ..Payload::default() })
 }

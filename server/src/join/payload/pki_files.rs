@@ -1,5 +1,6 @@
 //! Builds the files of a control plane's PKI directory.
 
+use anyhow::Context as _;
 use muster_kubeadm::{
     certs_secret::EtcdTopology,
     config::{DEFAULT_CERTIFICATES_DIR, etcd_topology},
@@ -37,6 +38,16 @@ pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<F
         files.push(File { path: path(name), mode: 0o600, content: key, transient: false });
     }
     Ok(files)
+}
+
+/// Returns the certificate and the decrypted key of etcd's CA, for a control plane whose etcd becomes a static Pod.
+pub(super) fn etcd_ca(server: &Server, cluster: &Cluster) -> anyhow::Result<[File; 2]> {
+    let path = |name: &str| format!("{DEFAULT_CERTIFICATES_DIR}/{name}");
+    let certificate = cluster.certificates.iter().find(|ca| ca.name == file::ETCD_CA_CRT);
+    let (certificate, key) = certificate.zip(cluster.keys.get(file::ETCD_CA_KEY)).context("etcd's CA is not stored")?;
+    let content = Secret::ClusterKey(&cluster.id, file::ETCD_CA_KEY).open(&server.keys()?.sealer, key)?;
+    let key = File { path: path(file::ETCD_CA_KEY), mode: 0o600, content, transient: false };
+    Ok([File::persistent(&path(file::ETCD_CA_CRT), 0o644, &certificate.pem), key])
 }
 
 /// Checks whether the file at `path` belongs to a key that Muster has rotated.

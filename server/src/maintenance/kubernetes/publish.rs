@@ -21,6 +21,7 @@ use muster_model::{
         config_map::{self, ConfigMapChange},
         difference::{Component, Difference},
     },
+    conversion::LayoutChange,
     facts::LIST_MAX,
 };
 use muster_planner::maintenance::Wait;
@@ -160,12 +161,29 @@ impl ConfigMap {
     /// Returns the ConfigMap's document with `change` applied, or `None` if it is already up to
     /// date.
     fn changed(&self, object: &v1::ConfigMap, change: &ConfigMapChange) -> Result<Option<String>, Interruption> {
+        self.converted(object, change, None)
+    }
+
+    /// Returns the document like [`Self::changed`], but first gives it the new `layout`, if there is one.
+    fn converted(
+        &self,
+        object: &v1::ConfigMap,
+        change: &ConfigMapChange,
+        layout: Option<&LayoutChange>,
+    ) -> Result<Option<String>, Interruption> {
         let unreadable = || Interruption::Failed(format!("ConfigMap {} has no valid {}", self.name, self.key));
         let document =
             self.document(object).map_err(|fault| Interruption::Failed(format!("ConfigMap {}: {fault}", self.name)))?;
-        let mut document = document.into_value();
+        let before = document.into_value();
+        let mut document = before.clone();
+        match layout {
+            Some(layout) if self.component == Component::KubeadmConfig => layout.edit_cluster(&mut document),
+            Some(_) => LayoutChange::edit_kubelet(&mut document),
+            None => {}
+        }
+        change.apply(&mut document);
         let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
-        let changed = change.apply(&mut document).then(|| serde_saphyr::to_string_with_options(&document, options));
+        let changed = (document != before).then(|| serde_saphyr::to_string_with_options(&document, options));
         changed.transpose().map_err(|_| unreadable())
     }
 
@@ -263,10 +281,12 @@ async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
     let Some((rollout, generation)) = cluster.maintenance.running().zip(cluster.rolling_generation()) else {
         return Ok(());
     };
-    let switch = configuration.switches_endpoint(generation).then_some(&generation.settings);
+    let switch = configuration.retires_address(generation).then_some(&generation.settings);
+    let layout = configuration.conversion_in(generation.number).map(|conversion| &conversion.layout);
     for map in [PROXY, KUBEADM, KUBELET] {
         let change = configuration.change(generation, map.fields, rollout.options.overwrite_drift);
-        if change.previous.is_empty() && !change.overwrite && (switch.is_none() || map.component != PROXY.component) {
+        let has_other_change = if map.component == PROXY.component { switch.is_some() } else { layout.is_some() };
+        if change.previous.is_empty() && !change.overwrite && !has_other_change {
             continue;
         }
         match (map.read(client).await?, map.component) {
@@ -277,7 +297,7 @@ async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
                 Box::pin(restart_proxy(client, &object, &change, switch, ProxyRestart::id(rollout))).await?;
             }
             (Some(object), _) => {
-                if let Some(document) = map.changed(&object, &change)? {
+                if let Some(document) = map.converted(&object, &change, layout)? {
                     map.write(client, &object, &json!({ map.key: document }), None).await?;
                 }
             }

@@ -234,6 +234,7 @@ pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
     let changes_patches = changes(inputs, |settings| &settings.files)
         || changes(inputs, |settings| &settings.control_plane.patches)
         || changes(inputs, |settings| &settings.worker.patches);
+    let conversion = inputs.cluster.configuration.conversion.as_deref();
     let mut dropped: Vec<(&Node, &str, &Difference)> = Vec::new();
     for (node, place) in inputs.nodes.iter().filter_map(|node| Some((*node, node.placement()?))) {
         let has_patches = !desired.of_role(place.role).patches.is_empty();
@@ -251,7 +252,8 @@ pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
             let is_rewritten =
                 if inputs.expected.is_of_kubelet(node, it) { parts.kubelet } else { parts.control_plane };
             let may_be_kept = changes_patches && (has_patches || is_file);
-            is_rewritten && !may_be_kept && !it.is_kept_by(desired, &place.pool)
+            let is_replaced = conversion.is_some_and(|conversion| conversion.layout.replaces(it));
+            is_rewritten && !may_be_kept && !is_replaced && !it.is_kept_by(desired, &place.pool)
         };
         dropped.extend(node.local_changes().iter().filter(is_dropped).map(|it| (node, place.pool.as_str(), it)));
     }

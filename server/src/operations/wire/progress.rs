@@ -13,19 +13,21 @@ use muster_state::{
 use crate::api::wire::time::timestamp;
 
 /// The jobs of rollouts that each complete a stage on their node.
-const STAGES: [(JobKind, Stage); 8] = [
+const STAGES: [(JobKind, Stage); 10] = [
     (JobKind::UpdateHost, Stage::Hosts),
     (JobKind::PrepareUpdate, Stage::Prepare),
     (JobKind::UpgradeEtcd, Stage::Etcd),
+    (JobKind::ConvertEtcd, Stage::Etcd),
     (JobKind::UpdateControlPlane, Stage::ControlPlanes),
     (JobKind::UpdateControlPlanePki, Stage::ControlPlanes),
+    (JobKind::ConvertKubelet, Stage::Kubelets),
     (JobKind::UpdateKubeconfigs, Stage::Kubelets),
     (JobKind::UpdateKubeletPki, Stage::Kubelets),
     (JobKind::UpdateKubelet, Stage::Kubelets),
 ];
 
 fn is_rollout(operation: &Operation) -> bool {
-    matches!(operation.kind, Kind::Upgrade | Kind::ConfigurationChange | Kind::CaRotation)
+    matches!(operation.kind, Kind::Upgrade | Kind::ConfigurationChange | Kind::CaRotation | Kind::Conversion)
 }
 
 /// Returns the progress of an open operation, unless it has no steps to count.

@@ -89,6 +89,7 @@ impl Action {
                 let target = msg::upgrade_target(&cluster(&it.cluster), &it.describe());
                 it.note_overridden_order(state, &state.clusters.get(&it.cluster)?.spec, target)
             }
+            Command::ConvertCluster(it) => msg::upgrade_target(&cluster(&it.rollout.cluster), &msg::kubeadms_layout()),
             Command::ControlMaintenance(it) => msg::action_on_cluster(&it.action, &cluster(&it.cluster)),
             Command::MaintainNodes(it) => it.describe(state),
             Command::RotateClusterCa(it) => it.describe(&cluster(&it.cluster)),

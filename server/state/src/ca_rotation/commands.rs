@@ -73,6 +73,7 @@ impl State {
         };
         let mut all = vec![
             NewWork::CaRotation.refusal(cluster, None),
+            cluster.unfinished_conversion(),
             cluster.may_be_outdated().then(msg::rotation_needs_current_records),
             stale,
         ];

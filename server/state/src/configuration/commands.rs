@@ -38,6 +38,7 @@ impl RecordPublication {
                 rollout.publication = Publication::Done;
                 rollout.generation().into_iter().for_each(|number| cluster.configuration.publish(number));
                 cluster.configuration.config_map_drift.clear();
+                state.complete_conversion(&id);
             }
             Publication::Failed(why) => {
                 rollout.publication = Publication::Failed(limits::clip(&why));

@@ -33,6 +33,20 @@ messages! {
     encryption_keys_unknown(node) = "the encryption keys of control plane {node} are unknown: approve it again, or remove it";
     encryption_keys_differ(node) =
         "the node would get other encryption keys than control plane {node} has: apply the cluster file, and wait for its rollout";
+    kubeadms_layout() = "kubeadm's layout";
+    conversion_started() = "converting the cluster to kubeadm's layout";
+    stage_convert_etcd() = "replacing each etcd service with a static Pod, one member at a time";
+    stage_convert_control_planes() = "giving the control planes kubeadm's paths, one at a time";
+    stage_convert_kubelets() = "giving the nodes kubeadm's PKI directory and kubelet unit, first one node of each pool";
+    cluster_converted(cluster) =
+        "cluster {cluster} has kubeadm's layout: replace your cluster file with `muster cluster export {cluster}`";
+    conversion_unfinished(cluster) = "the cluster is partly converted: finish that with `muster cluster convert {cluster}`";
+    conversion_needs_applied_file() =
+        "only a running cluster whose file is rolled out can be converted: apply the cluster file, and wait for its rollout";
+    conversion_needs_etcd_ca() = "Muster needs the key of etcd's CA: add --etcd-ca with a copy of /etc/ssl/etcd/ssl";
+    snapshot_precedes_conversion(number) =
+        "snapshot {number} is from before the cluster's conversion, so its kubeadm-config describes a layout that no node \
+         has: choose a later one, or export this one and restore it with etcd's own tools";
     secret_file_hash_key(cluster) = "the key that hashes the managed files of cluster {cluster}";
     secret_managed_files(number, cluster) = "the managed files of generation {number} of cluster {cluster}";
 }

@@ -9,7 +9,7 @@ use muster_model::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::record::SealedSecret;
+use crate::{conversion::Conversion, record::SealedSecret};
 
 /// The configuration that a cluster runs, and the generations that are still to be rolled out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +42,12 @@ pub struct Configuration {
     /// The pool in which the cluster file lists each node that is still in another pool of that role.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub moves: BTreeMap<NodeName, String>,
+    /// The conversion to kubeadm's layout that the first pending generation makes.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub conversion: Option<Box<Conversion>>,
+    /// When a conversion last changed the layout that `kubeadm-config` describes, in Unix milliseconds. 0 if none has.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub converted_ms: u64,
 }
 
 /// One version of a cluster's settings and managed files.
@@ -86,6 +92,8 @@ impl Configuration {
             rolled_back: false,
             is_deferred: false,
             moves: BTreeMap::new(),
+            conversion: None,
+            converted_ms: 0,
         }
     }
 
@@ -122,6 +130,12 @@ impl Configuration {
         self.generations().any(|it| it.started && it.number < to.number && it.settings.endpoint != to.settings.endpoint)
     }
 
+    /// Checks whether nodes or ConfigMaps may name an address that generation `to` no longer uses, such as a proxy on
+    /// each node.
+    pub fn retires_address(&self, to: &Generation) -> bool {
+        self.switches_endpoint(to) || !to.settings.former_endpoints.is_subset(&self.published.settings.former_endpoints)
+    }
+
     /// Replaces the configuration generations that are waiting to be rolled out. Those whose
     /// rollout had already started are kept in `superseded`.
     pub fn supersede(&mut self, generations: Vec<Generation>) {
@@ -144,6 +158,8 @@ impl Configuration {
         self.superseded = later.into_iter().filter(|it| it.started).collect();
         (self.published, self.rolled_back) = (generation, !self.pending.is_empty());
         self.is_deferred &= self.rolled_back;
+        // It was planned from the former generation.
+        self.conversion = None;
     }
 
     /// Marks the pending configuration generation `number` as fully rolled out, and drops all older

@@ -43,6 +43,7 @@ impl State {
             }
         }
         let longest = |batches: fn(Group) -> u32| workers.iter().copied().map(batches).max().unwrap_or(0);
+        let canaries_first = || control_planes + workers.iter().map(|it| it.batches_with_canary()).sum::<u32>();
         match step {
             TimedStep::ProxyRestart => counts.iter().map(|(size, _)| size).sum(),
             TimedStep::KubeconfigSwitch => control_planes + longest(Group::batches),
@@ -50,12 +51,16 @@ impl State {
                 control_planes.max(longest(Group::batches))
             }
             TimedStep::Cycle(_) => control_planes.max(longest(Group::batches_with_canary)),
-            TimedStep::Upgrade(stage) | TimedStep::Configuration(stage) | TimedStep::Rotation(_, stage) => {
+            TimedStep::Conversion(Stage::Kubelets) => canaries_first(),
+            TimedStep::Upgrade(stage)
+            | TimedStep::Configuration(stage)
+            | TimedStep::Conversion(stage)
+            | TimedStep::Rotation(_, stage) => {
                 match stage {
                     Stage::Check | Stage::Prepare | Stage::Settings | Stage::Publish => 1,
                     Stage::Snapshot => control_planes.min(1),
                     Stage::Etcd | Stage::ControlPlanes => control_planes,
-                    Stage::Hosts => control_planes + workers.iter().map(|it| it.batches_with_canary()).sum::<u32>(),
+                    Stage::Hosts => canaries_first(),
                     // The only control plane goes last.
                     Stage::Kubelets if self.control_planes(&cluster.id).count() == 1 => {
                         control_planes + longest(Group::batches_with_canary)

@@ -25,6 +25,8 @@ pub enum TimedStep {
     Rotation(RotationPass, Stage),
     /// A reboot or a patch, from the node's cordon until its health gates pass.
     Cycle(Purpose),
+    /// A stage of the conversion to kubeadm's layout.
+    Conversion(Stage),
 }
 
 /// The duration of one step.
@@ -64,7 +66,9 @@ impl TimedStep {
             Self::Upgrade(Stage::Hosts) | Self::Configuration(Stage::Hosts) => JobKind::UpdateHost,
             Self::Upgrade(Stage::Etcd) | Self::Configuration(Stage::Etcd) => JobKind::UpgradeEtcd,
             Self::Upgrade(Stage::Kubelets) | Self::Configuration(Stage::Kubelets) => JobKind::UpdateKubelet,
-            Self::Upgrade(_) | Self::Configuration(_) => JobKind::UpdateControlPlane,
+            Self::Conversion(Stage::Etcd) => JobKind::ConvertEtcd,
+            Self::Conversion(Stage::Kubelets) => JobKind::ConvertKubelet,
+            Self::Upgrade(_) | Self::Configuration(_) | Self::Conversion(_) => JobKind::UpdateControlPlane,
             Self::KubeconfigSwitch => JobKind::UpdateKubeconfigs,
             Self::Rotation(_, Stage::Kubelets) => JobKind::UpdateKubeletPki,
             Self::Rotation(..) => JobKind::UpdateControlPlanePki,
@@ -85,9 +89,11 @@ impl Cluster {
     pub fn timed_step(&self, stage: Stage) -> TimedStep {
         if let Some(pass) = self.rolling_rotation().and(self.rotation_pass()) {
             return TimedStep::Rotation(pass, stage);
+        } else if self.rolling_conversion().is_some() {
+            return TimedStep::Conversion(stage);
         }
         let Some(generation) = self.rolling_generation() else { return TimedStep::Upgrade(stage) };
-        let switches_endpoint = self.configuration.switches_endpoint(generation);
+        let switches_endpoint = self.configuration.retires_address(generation);
         let changes_proxy = generation.settings.proxy != self.configuration.published.settings.proxy;
         if stage == Stage::Kubelets && switches_endpoint {
             TimedStep::KubeconfigSwitch

@@ -154,8 +154,10 @@ impl Cluster {
         let rollout = self.maintenance.running();
         let version = rollout.and_then(|rollout| VersionNumbers::of(rollout.version()));
         let expected = self.rolling_generation().map(|generation| Expected::new(self, generation));
+        let conversion = self.rolling_conversion();
         move |node| match (rollout, &expected) {
             (Some(rollout), _) if rollout.kind() == Kind::CaRotation => self.rotation_needs(rollout, node),
+            (Some(rollout), _) if let Some(conversion) = conversion => conversion.needs_of(rollout, node),
             (Some(rollout), Some(expected)) => node.configuration_needs(rollout, expected),
             (Some(rollout), None) => node.upgrade_needs(rollout, version),
             (None, _) => JobKinds::default(),

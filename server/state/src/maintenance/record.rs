@@ -269,6 +269,9 @@ pub struct Rollout {
     /// The options of the CA rotation that the rollout applies, with one run for each of its passes.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rotation: Option<RotationOptions>,
+    /// Whether the rollout converts the cluster to kubeadm's layout with its first generation.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_conversion: bool,
     /// The measurement of the current stage. `None` once something has failed in it.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub stopwatch: Option<super::history::Stopwatch>,
@@ -291,6 +294,8 @@ impl Rollout {
     pub fn kind(&self) -> Kind {
         if self.rotation.is_some() {
             Kind::CaRotation
+        } else if self.is_conversion {
+            Kind::Conversion
         } else if self.releases.is_empty() {
             Kind::ConfigurationChange
         } else {

@@ -163,6 +163,9 @@ impl RestoreCluster {
         if !is_plausible(cluster, snapshot) {
             return Err(Refusal::Etcd(msg::implausible_revision(&self.snapshot, &snapshot.content.revision)));
         }
+        if snapshot.taken_ms < cluster.configuration.converted_ms {
+            return Err(Refusal::Etcd(msg::snapshot_precedes_conversion(&self.snapshot)));
+        }
         // The workers and the snapshot's ConfigMaps would name different endpoints.
         let endpoint = cluster.snapshot_generation(snapshot).map(|generation| &generation.settings.endpoint);
         if let Some(endpoint) = endpoint.filter(|it| **it != cluster.configuration.published.settings.endpoint) {

@@ -169,14 +169,18 @@ impl<'a> Scheduler<'a> {
 
     /// Plans the jobs of a pass with [`Nodes::CanariesFirst`].
     fn run_canaries_first(&mut self, pass: &Pass, job: JobKind, overrides: &[Override]) {
-        let mut pending: Vec<_> =
-            self.pending(pass).filter(|(_, it)| it.activity == Activity::Idle && !it.is_at_work()).collect();
+        // Host settings come first, because the check of an update may need them.
+        let is_prepared = |it: &NodeView| job == JobKind::UpdateHost || !it.needs.contains(JobKind::PrepareUpdate);
+        let is_free = |it: &NodeView| it.activity == Activity::Idle && !it.is_at_work() && is_prepared(it);
+        let mut pending: Vec<_> = self.pending(pass).filter(|(_, it)| is_free(it)).collect();
+        let group_of: fn(usize) -> CanaryGroup =
+            if job == JobKind::UpdateHost { CanaryGroup::HostSettings } else { CanaryGroup::Kubelets };
         // The settings may be what an unhealthy control plane lacks, and the others wait for its etcd member.
         pending.sort_by_key(|(_, it)| (it.is_control_plane(), it.exemption != Exemption::All));
         for (at, machine) in pending {
-            let group = CanaryGroup::HostSettings(machine.pool);
+            let group = group_of(machine.pool);
             // Pools may have the same settings, so their canaries take turns.
-            let is_admitted = |pool| self.canaries.trial(CanaryGroup::HostSettings(pool)).admits_node();
+            let is_admitted = |pool| self.canaries.trial(group_of(pool)).admits_node();
             if self.canaries.trial(group) != Trial::Passed && !(0..self.pools.len()).all(is_admitted) {
                 self.wait(Wait::Canary(machine.pool));
             } else if !self.moved[at] {

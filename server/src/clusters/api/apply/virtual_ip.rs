@@ -20,7 +20,11 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(40);
 /// # Errors
 /// Returns [`OperationError::Invalid`] unless every control plane confirms that it can hold the
 /// address.
-pub(super) async fn check(server: &Server, cluster: &Cluster, spec: &ClusterSpec) -> Result<(), OperationError> {
+pub(in crate::clusters::api) async fn check(
+    server: &Server,
+    cluster: &Cluster,
+    spec: &ClusterSpec,
+) -> Result<(), OperationError> {
     let is_new = |address: &_| cluster.initialised && !cluster.virtual_ips().contains(address);
     let Some(address) = spec.virtual_ip().filter(is_new) else { return Ok(()) };
     // A name that is in use can be moved to the address only once a control plane holds it.

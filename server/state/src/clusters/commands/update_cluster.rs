@@ -217,6 +217,9 @@ impl UpdateCluster {
     pub fn check(&self, state: &State) -> Result<(), Refusal> {
         state.check_node_tokens(&self.spec, &self.tokens)?;
         let cluster = state.cluster(&self.id)?;
+        if let Some(why) = cluster.unfinished_conversion().filter(|_| !self.generations.is_empty()) {
+            return Err(Refusal::invalid("cluster", why));
+        }
         if let Some(rollout) = &self.rollout {
             rollout.check(state, &self.preview(state)?)?;
         }

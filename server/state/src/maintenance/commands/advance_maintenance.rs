@@ -231,6 +231,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     let (verdict, snapshot) =
         (cluster.etcd_verdict(), state.newest_snapshot(cluster).map(|it| (it.number, it.taken_ms)));
     let (switch, pass) = (describe_endpoint_switch(cluster), cluster.rotation_pass());
+    let converted = describe_conversion_stage(cluster, stage);
     let reports = state.control_planes(id).filter_map(|node| node.preflight.as_ref());
     let newest = reports.filter_map(|report| VersionNumbers::of(&report.api_server_version)).max();
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
@@ -252,6 +253,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
         && newest < VersionNumbers::of(upgrade.version());
     let what = match stage {
         _ if pass.is_some() => describe_rotation_stage(stage),
+        _ if let Some(converted) = converted => converted,
         Stage::Check if generation.is_some() => msg::stage_check_configuration(),
         Stage::Prepare if generation.is_some() => msg::stage_prepare_configuration(),
         Stage::Snapshot if generation.is_some() => msg::stage_configuration_checked(),
@@ -275,16 +277,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
                 upgrade.inspection_from_ms.max(now_ms.saturating_sub(ETCD_INSPECTION_AGE_MAX_MS));
             msg::stage_snapshot()
         }
-        Stage::Etcd => {
-            let back = match snapshot {
-                _ if newest >= VersionNumbers::of(upgrade.version()) => msg::rollback_needs_earlier_snapshot(),
-                Some((number, _)) => msg::rollback_point(&number),
-                None => msg::no_snapshot_taken(),
-            };
-            let step = EtcdStep::before(upgrade.version()).filter(|_| !upgrade.old_members.is_empty());
-            let step = step.map(|step| msg::etcd_upgraded_first(&step.image_tag()));
-            msg::concat(&back, &step)
-        }
+        Stage::Etcd => describe_etcd_upgrade(upgrade, snapshot.map(|(number, _)| number), newest),
         Stage::ControlPlanes => msg::stage_control_planes(),
         Stage::Settings => msg::stage_settings(),
         Stage::Kubelets => msg::stage_kubelets(),
@@ -304,6 +297,18 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     state.refresh_cluster(id);
 }
 
+/// Describes the etcd stage of an upgrade. `newest` is the version of the newest API server.
+fn describe_etcd_upgrade(upgrade: &Rollout, snapshot: Option<u64>, newest: Option<VersionNumbers>) -> Message {
+    let back = match snapshot {
+        _ if newest >= VersionNumbers::of(upgrade.version()) => msg::rollback_needs_earlier_snapshot(),
+        Some(number) => msg::rollback_point(&number),
+        None => msg::no_snapshot_taken(),
+    };
+    let step = EtcdStep::before(upgrade.version()).filter(|_| !upgrade.old_members.is_empty());
+    let step = step.map(|step| msg::etcd_upgraded_first(&step.image_tag()));
+    msg::concat(&back, &step)
+}
+
 fn describe_rotation_stage(stage: Stage) -> Message {
     match stage {
         Stage::ControlPlanes => msg::rotation_stage_control_planes(),
@@ -315,10 +320,21 @@ fn describe_rotation_stage(stage: Stage) -> Message {
     }
 }
 
+/// Describes `stage` if the current run of the cluster's rollout is a conversion, and does other work in that stage.
+fn describe_conversion_stage(cluster: &Cluster, stage: Stage) -> Option<Message> {
+    let conversion = cluster.rolling_conversion()?;
+    match stage {
+        Stage::Etcd => conversion.layout.etcd.as_ref().map(|_| msg::stage_convert_etcd()),
+        Stage::ControlPlanes => Some(msg::stage_convert_control_planes()),
+        Stage::Kubelets => Some(msg::stage_convert_kubelets()),
+        Stage::Check | Stage::Hosts | Stage::Prepare | Stage::Snapshot | Stage::Settings | Stage::Publish => None,
+    }
+}
+
 /// Describes the current run of the cluster's rollout if it switches nodes to another endpoint.
 fn describe_endpoint_switch(cluster: &Cluster) -> Option<Message> {
     let generation = cluster.rolling_generation()?;
-    let switches = cluster.configuration.switches_endpoint(generation);
+    let switches = cluster.configuration.retires_address(generation);
     switches.then(|| msg::stage_switch_endpoint(&generation.settings.endpoint))
 }
 
@@ -331,7 +347,8 @@ fn is_run_complete(state: &State, cluster: &Cluster, rollout: &Rollout) -> bool 
     let has_keys = rollout.kind() != Kind::CaRotation
         || (rollout.publication == Publication::Done
             && nodes().all(|node| cluster.rotation_needs(rollout, node) == JobKinds::default()));
-    has_kubelets && has_keys && state.are_control_planes_updated(cluster)
+    let is_converted = cluster.rolling_conversion().is_none();
+    has_kubelets && has_keys && is_converted && state.are_control_planes_updated(cluster)
 }
 
 fn end_run(state: &mut State, id: &ClusterId) {
@@ -354,7 +371,7 @@ fn end_run(state: &mut State, id: &ClusterId) {
     }
     upgrade.ended_ms = now_ms;
     let (number, seconds) = (upgrade.number, (now_ms - upgrade.began_ms) / 1000);
-    let done = if upgrade.kind() == Kind::CaRotation {
+    let done = if matches!(upgrade.kind(), Kind::CaRotation | Kind::Conversion) {
         msg::rollout_completed(&upgrade.target())
     } else if upgrade.releases.is_empty() {
         msg::configuration_rollout_completed(&upgrade.last_generation, &seconds)

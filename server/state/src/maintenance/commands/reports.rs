@@ -84,6 +84,8 @@ impl State {
                 | JobKind::UpdateHost
                 | JobKind::UpdateControlPlanePki
                 | JobKind::RepairControlPlane
+                | JobKind::ConvertEtcd
+                | JobKind::ConvertKubelet
         ) {
             let text = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);
             self.node_event(false, Reason::JobDone, text, &job.node);

@@ -75,6 +75,8 @@ impl StartRollout {
         let refusal = |open: OpenWork| Err(Refusal::invalid("cluster", open.describe(cluster)));
         if conflict == Some(OpenWork::Restore) {
             return refusal(OpenWork::Restore);
+        } else if let Some(why) = cluster.unfinished_conversion().filter(|_| !self.releases.is_empty()) {
+            return Err(Refusal::invalid("cluster", why));
         } else if cluster.configuration.rolled_back {
             return Err(Refusal::invalid("cluster", msg::apply_after_restore()));
         } else if let Some(node) = state.nodes_ahead(cluster).next() {
@@ -123,7 +125,8 @@ impl StartRollout {
             self.update_options(state);
             return state.withdraw_unwanted_trial_start(&id);
         }
-        let generations = self.generations(state, cluster);
+        let (generations, is_conversion) =
+            (self.generations(state, cluster), cluster.configuration.conversion.is_some());
         let Self { cluster: id, from, releases, options } = self;
         end_running_rollout(state, &id);
         if let Some(cluster) = state.clusters.get_mut(&id) {
@@ -135,6 +138,7 @@ impl StartRollout {
         let text = match releases.last() {
             Some(last) => msg::upgrade_started(&claim::word(&from), &last.version),
             None if generations.is_empty() => return,
+            None if is_conversion => msg::conversion_started(),
             None => msg::configuration_rollout_started(&last_generation),
         };
         let number = state.last_event + 1;
@@ -149,6 +153,7 @@ impl StartRollout {
             last_generation,
             releases,
             options,
+            is_conversion,
             inspection_from_ms: now_ms.saturating_sub(INSPECTION_AGE_MAX_MS),
             addons: ready.map(|addon| addon.name.clone()).collect(),
             ..Rollout::new(&from, number, now_ms)
@@ -236,6 +241,8 @@ impl Rollout {
     pub fn target(&self) -> Message {
         if let Some(options) = &self.rotation {
             msg::rotation_up_to(&options.until)
+        } else if self.is_conversion {
+            msg::kubeadms_layout()
         } else if self.releases.is_empty() {
             msg::generation(&self.last_generation)
         } else {
@@ -270,6 +277,7 @@ impl State {
         let Some(rollout) = self.clusters.get_mut(id).and_then(|it| it.maintenance.running_mut()) else { return };
         (rollout.ended_ms, rollout.cancelled) = (now_ms, true);
         let text = msg::rollout_cancelled(&rollout.target());
+        self.clusters.get_mut(id).into_iter().for_each(|cluster| cluster.configuration.withdraw_conversion());
         for node in self.nodes_of(id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
             self.nodes.get_mut(&node).into_iter().for_each(|it| it.leave_upgrade(msg::cancelled(), now_ms));
         }

@@ -16,7 +16,9 @@ impl Kind {
     #[expect(clippy::wildcard_enum_match_arm, reason = "a kind with steps needs no code of its own")]
     pub(crate) fn work(self) -> Box<dyn Work> {
         match self {
-            Self::Upgrade | Self::ConfigurationChange => Box::new(maintenance::commands::operation::Rollout),
+            Self::Upgrade | Self::ConfigurationChange | Self::Conversion => {
+                Box::new(maintenance::commands::operation::Rollout)
+            }
             Self::CaRotation => Box::new(maintenance::commands::operation::Rotation),
             Self::Drain => Box::new(maintenance::commands::operation::Drain),
             Self::Reboot => Box::new(maintenance::commands::operation::Reboot),

@@ -51,6 +51,7 @@ impl State {
             Command::RemoveEtcdMember(it) => cluster(&it.cluster),
             Command::RenewCertificates(it) => cluster(&it.cluster),
             Command::StartRollout(it) => cluster(&it.cluster),
+            Command::ConvertCluster(it) => cluster(&it.rollout.cluster),
             Command::RotateClusterCa(it) => cluster(&it.cluster),
             Command::ControlMaintenance(it) => cluster(&it.cluster),
             Command::AcceptEtcdData(it) => cluster(&it.cluster),

@@ -101,6 +101,8 @@ fn check(
     let is_prepared = !needs.contains(JobKind::PrepareUpdate) && cluster.maintenance.stage() > Some(Stage::Snapshot);
     let is_in_order =
         kind.prepares_update() || kind == JobKind::UpdateHost || (is_prepared && kind != JobKind::UpdateKubelet);
+    // The API server would be pointed to a local member that it has no client certificate for.
+    let is_in_order = is_in_order && !(kind == JobKind::UpdateControlPlane && needs.contains(JobKind::ConvertEtcd));
     let cleared = cluster.key_clearance(node, now_ms).map_or(&[][..], |clearance| &clearance.keys);
     let keeps_data_readable = kind != JobKind::UpdateControlPlane
         || (!cluster.needs_key_check(node, now_ms) && target.cleared_keys == cleared);
