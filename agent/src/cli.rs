@@ -236,6 +236,10 @@ struct RunArgs {
     #[cfg_attr(feature = "simulator", arg(long, hide = true, requires = "simulate", value_name = "NAME"))]
     #[cfg_attr(not(feature = "simulator"), arg(skip))]
     simulate_as: Option<String>,
+    /// With --simulate, report the layout of a machine that this tool has installed
+    #[cfg(feature = "simulator")]
+    #[arg(long, hide = true, requires = "simulate", value_name = "TOOL")]
+    simulate_layout: Option<crate::executor::simulator::Installer>,
 }
 
 /// The target system and the settings for the installed agent.

@@ -302,6 +302,16 @@ pub trait Host: Send + Sync + 'static {
         Err(io::ErrorKind::CrossesDevices.into())
     }
 
+    /// Swaps two existing paths of any type, atomically and durably.
+    fn exchange(&self, _one: &str, _other: &str) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Makes `path` a symlink to `target`, atomically and durably. Replaces a file or another symlink.
+    fn write_link(&self, _path: &str, _target: &str) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Returns the path at which the agent's own process finds the machine's `path`.
     fn real_path(&self, path: &str) -> PathBuf {
         path.into()

@@ -51,7 +51,7 @@ pub mod url;
 
 pub use executor::Executor;
 #[cfg(feature = "simulator")]
-pub use executor::simulator::{Injection, Options as SimulatorOptions, Simulator};
+pub use executor::simulator::{Injection, Installer, Options as SimulatorOptions, Simulator};
 pub use facts::{Dropped, Facts, Sources};
 pub use host::RealHost;
 pub use jobs::kubeadm::Kubeadm;

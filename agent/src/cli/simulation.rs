@@ -25,6 +25,7 @@ pub(super) fn executor(args: &RunArgs) -> Executor {
         faults: file("faults"),
         certificates: file("certificates"),
         versions: file("versions"),
+        layout: args.simulate_layout.unwrap_or_default(),
         ..Options::default()
     })
     .into()

@@ -28,8 +28,10 @@ impl Kubeadm {
         // In a restore, the leader observes that the restarted kubelet has registered again.
         let effect = kind.effect().filter(|_| !matches!(job.argument, JobArgument::Restore(_)));
         let (deadline, stop) = (Deadline::of(&job, reporter), job.stop.clone());
-        let restarts_only_kubelet =
-            matches!(kind, JobKind::UpdateKubelet | JobKind::UpdateKubeletPki | JobKind::RestartKubelet);
+        let restarts_only_kubelet = matches!(
+            kind,
+            JobKind::UpdateKubelet | JobKind::UpdateKubeletPki | JobKind::RestartKubelet | JobKind::ConvertKubelet
+        );
         // An interrupted run may already have restarted them.
         let pods_before =
             (restarts_only_kubelet && job.mode == Mode::Fresh).then(|| control_plane_processes(host)).flatten();
@@ -115,6 +117,8 @@ impl Kubeadm {
             | JobKind::PrepareImages
             | JobKind::PrepareUpdate
             | JobKind::UpgradeEtcd
+            | JobKind::ConvertEtcd
+            | JobKind::ConvertKubelet
             | JobKind::UpdateControlPlane
             | JobKind::UpdateKubeconfigs
             | JobKind::RepairControlPlane

@@ -19,6 +19,7 @@
 
 mod certificates;
 mod configuration;
+mod layout;
 mod maintenance;
 mod restore;
 mod snapshot_copy;
@@ -44,6 +45,8 @@ use crate::report::{
     EtcdMember, EtcdMembers, Evidence, Failure, JobResult, Membership, NodeObservation, Observations, Progress,
     Tristate,
 };
+
+pub use layout::Installer;
 
 /// The line in `simulator.log` that records a manual cleanup of the machine. The simulator ignores
 /// all lines before it.
@@ -81,6 +84,8 @@ pub struct Options {
     /// The file that stores the component versions after simulated upgrades. If unset, upgrades are
     /// not persisted, and the applied configuration is kept in memory instead of next to this file.
     pub versions: Option<PathBuf>,
+    /// The tool whose layout the machine reports once it has joined.
+    pub layout: Installer,
 }
 
 impl Default for Options {
@@ -93,6 +98,7 @@ impl Default for Options {
             faults: None,
             certificates: None,
             versions: None,
+            layout: Installer::Kubeadm,
         }
     }
 }

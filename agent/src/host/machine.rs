@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use muster_common::files;
+use rustix::fs::{CWD, RenameFlags, renameat_with};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -241,6 +242,21 @@ impl Host for RealHost {
         [to, from].iter().try_for_each(|path| files::sync_directory(files::parent_dir(path)))
     }
 
+    fn exchange(&self, one: &str, other: &str) -> io::Result<()> {
+        let (one, other) = (self.resolve_for_write(one)?, self.resolve_for_write(other)?);
+        renameat_with(CWD, &one, CWD, &other, RenameFlags::EXCHANGE)?;
+        [one, other].iter().try_for_each(|path| files::sync_directory(files::parent_dir(path)))
+    }
+
+    fn write_link(&self, path: &str, target: &str) -> io::Result<()> {
+        let path = self.resolve_for_write(path)?;
+        let link = path.with_file_name(".muster-copy.link");
+        files::remove(&link)?;
+        std::os::unix::fs::symlink(target, &link)?;
+        fs::rename(link, &path)?;
+        files::sync_directory(files::parent_dir(&path))
+    }
+
     fn real_path(&self, path: &str) -> PathBuf {
         self.resolve(path)
     }
@@ -285,11 +301,7 @@ impl Host for RealHost {
             return Ok(());
         }
         files::replace(&at.with_file_name(name), 0o600, &zeroize::Zeroizing::new(fs::read(&at)?))?;
-        let link = at.with_file_name(format!(".{name}.link"));
-        files::remove(&link)?;
-        std::os::unix::fs::symlink(name, &link)?;
-        fs::rename(link, &at)?;
-        files::sync_directory(files::parent_dir(&at))
+        self.write_link(path, name)
     }
 
     fn pod_processes(&self, programs: &[&'static str]) -> Vec<PodProcess> {

@@ -9,6 +9,7 @@ pub(super) mod encryption;
 pub(super) mod host;
 pub(super) mod kubeconfigs;
 pub(super) mod kubelet_overrides;
+pub(super) mod layout;
 pub(crate) mod manifest;
 pub(crate) mod registry_hosts;
 pub(super) mod render;
@@ -111,5 +112,6 @@ pub(crate) fn delivered_files(host: &dyn Host) -> Vec<String> {
 /// machine has left.
 pub(crate) fn remove(host: &dyn Host) -> io::Result<()> {
     delivered_files(host).iter().try_for_each(|path| host.remove(path))?;
+    layout::remove_etcd_keys(host)?;
     host.remove_all(DIRECTORY)
 }

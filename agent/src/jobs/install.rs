@@ -9,19 +9,13 @@ use muster_model::enums::SoftwareSource;
 use muster_model::release::minor;
 
 use crate::jobs::kubeadm::Kubeadm;
+use crate::jobs::kubeadm::units::{KUBELET_UNITS, UNIT_DIR, VENDOR_UNIT_DIRS, kubeadm_drop_in};
 use crate::jobs::update::binaries::{self, KUBELET};
 use crate::jobs::update::runtime::{CNI_DIR, Runtime};
 use crate::jobs::update::{Upgrade, take_over};
 use crate::jobs::{Job, JobReporter, done, failed, write_failure};
 use crate::report::{JobResult, Observations};
 
-/// The directory of the units that the agent writes.
-pub(super) const UNIT_DIR: &str = "/etc/systemd/system";
-/// The directories of the units that packages and other installers provide.
-pub(super) const VENDOR_UNIT_DIRS: [&str; 3] =
-    ["/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
-/// The kubelet's unit and kubeadm's drop-in, relative to a directory of units.
-pub(super) const KUBELET_UNITS: [&str; 2] = ["kubelet.service", "kubelet.service.d/10-kubeadm.conf"];
 /// The directories that Pods or other users read. The agent's umask would make them private.
 const SHARED_DIRS: [&str; 3] = [CNI_DIR, "/etc/kubernetes/manifests", "/etc/systemd/system/kubelet.service.d"];
 
@@ -70,21 +64,6 @@ RestartSec=10
 
 [Install]
 WantedBy=multi-user.target
-"
-    )
-}
-
-/// Returns the drop-in that starts the kubelet at `path` with the files that kubeadm writes.
-fn kubeadm_drop_in(path: &str) -> String {
-    format!(
-        "[Service]
-EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
-# Set KUBELET_EXTRA_ARGS in one of these files to add flags.
-EnvironmentFile=-/etc/default/kubelet
-EnvironmentFile=-/etc/sysconfig/kubelet
-ExecStart=
-ExecStart={path} --config=/var/lib/kubelet/config.yaml --kubeconfig=/etc/kubernetes/kubelet.conf \\
-  --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
 "
     )
 }

@@ -25,6 +25,7 @@ mod scrub;
 #[cfg(test)]
 mod tests;
 pub(crate) mod traces;
+pub(crate) mod units;
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

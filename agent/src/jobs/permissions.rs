@@ -11,11 +11,12 @@ use crate::host::static_pods::ETCD;
 use crate::instruction::JobKind;
 use crate::jobs::JobReporter;
 use crate::jobs::configuration::manifest;
-use crate::jobs::install::{KUBELET_UNITS, UNIT_DIR, VENDOR_UNIT_DIRS};
+use crate::jobs::kubeadm::units::{KUBELET_UNITS, UNIT_DIR, VENDOR_UNIT_DIRS};
 
 /// Checks whether a job of this kind can create or replace the files. An adoption changes none.
 pub(crate) fn may_be_changed_by(kind: JobKind) -> bool {
-    let is_update = matches!(kind, JobKind::UpdateControlPlane | JobKind::UpdateKubelet | JobKind::Patch);
+    let is_update =
+        matches!(kind, JobKind::UpdateControlPlane | JobKind::UpdateKubelet | JobKind::ConvertKubelet | JobKind::Patch);
     is_update || (kind.ends_join() && kind != JobKind::Adopt)
 }
 

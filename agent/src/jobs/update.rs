@@ -16,6 +16,7 @@ pub(in crate::jobs) mod change;
 mod check;
 pub(crate) mod checkpoint;
 mod control_plane;
+mod conversion;
 pub(super) mod credentials;
 mod defragment;
 pub(in crate::jobs) mod effects;
@@ -59,7 +60,7 @@ use crate::host::{Call, Host};
 use crate::instruction::JobKind;
 use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::transaction::Transaction;
-use crate::jobs::configuration::{self, BASELINE, Scope, render};
+use crate::jobs::configuration::{self, BASELINE, Scope, layout, render};
 use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::call::{self, CallOutcome, run};
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, KUBELET_FLAGS};
@@ -139,6 +140,8 @@ pub(in crate::jobs) fn check_files(target: &Target) -> Result<(), String> {
 /// Cleans up after an interrupted update or renewal: restores files, deletes temporary ones and starts a
 /// stopped kubelet. Needs no server connection.
 pub(crate) async fn take_over(host: &dyn Host) {
+    // First, because the other records are in the PKI directory.
+    Box::pin(conversion::take_over(host)).await;
     if let Err(error) = Transaction::for_credentials(host) {
         tracing::error!(%error, "cannot roll back an interrupted certificate renewal");
     }
@@ -286,12 +289,17 @@ impl<'a> Upgrade<'a> {
             JobKind::PrepareUpdate | JobKind::UpdateControlPlane | JobKind::UpdateKubelet if !self.is_upgrade() => {
                 Box::pin(self.reconfigure()).await
             }
+            JobKind::ConvertEtcd => Box::pin(self.convert_etcd()).await,
+            JobKind::ConvertKubelet => Box::pin(self.convert_kubelet()).await,
             JobKind::UpdateKubeconfigs => Box::pin(self.update_kubeconfigs()).await,
             JobKind::PrepareImages | JobKind::PrepareUpdate => Box::pin(self.fetch()).await,
             JobKind::UpgradeEtcd => Box::pin(self.upgrade_etcd()).await,
             JobKind::UpdateControlPlane => Box::pin(self.upgrade_control_plane()).await,
             _ => Box::pin(self.upgrade_kubelet()).await,
         };
+        if outcome.is_ok() && self.job.kind == JobKind::UpdateKubelet {
+            layout::forget(self.host).map_err(write_failure(layout::RECORDS))?;
+        }
         // A stopped job resumes, unless its timeout cancelled it.
         let has_timed_out = self.job.kind.prepares_update() && self.deadline().has_passed();
         if outcome != Err(JobResult::Stopped) || has_timed_out {
@@ -320,7 +328,7 @@ impl<'a> Upgrade<'a> {
             JobKind::UpdateKubelet => Scope::Kubelet,
             _ => {
                 Box::pin(self.plan_kubeconfigs()).await?;
-                let mut images = Vec::new();
+                let mut images = Box::pin(self.prepare_conversion()).await?;
                 for scope in Scope::of_node(self.target.control_plane) {
                     let change = Box::pin(self.plan_configuration(*scope)).await?;
                     images.extend(self.new_images(&change));

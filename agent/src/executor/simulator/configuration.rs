@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::layout::{Conversion, Installer};
 use super::{SimulatedMachine, Simulator};
 use crate::instruction::JobKind;
 use crate::jobs::configuration::manifest;
@@ -33,6 +34,7 @@ pub(super) struct Applied {
     node: NodeConfiguration,
     encryption_keys: Vec<KeyFingerprint>,
     host_digest: String,
+    conversion: Conversion,
 }
 
 /// Returns the keys of the encryption configuration in the job's payload, if it has one.
@@ -71,12 +73,15 @@ impl Simulator {
     }
 
     pub(super) fn add_configuration_to(&self, report: &mut Preflight) {
-        let Applied { node, encryption_keys, .. } = self.applied().clone().unwrap_or_default();
-        let NodeConfiguration { control_plane, kubelet, endpoint, host_generation, .. } = node;
+        let Applied { node, encryption_keys, conversion, .. } = self.applied().clone().unwrap_or_default();
+        let NodeConfiguration { control_plane, kubelet, endpoint, host_generation, .. } = node.clone();
         (report.has_encryption_config, report.encryption_keys) = (!encryption_keys.is_empty(), encryption_keys);
         report.api_endpoints = Vec::from_iter((!endpoint.is_empty()).then_some(endpoint));
         report.generation = control_plane.generation.max(kubelet.generation).max(host_generation);
         (report.control_plane_digest, report.kubelet_digest) = (control_plane.digest, kubelet.digest);
+        if self.options.layout == Installer::Kubespray {
+            conversion.add_to(report, &node, &self.options.seed);
+        }
     }
 
     /// Stores the node configuration that a join step or an update job delivers. Also reports it to
@@ -94,14 +99,14 @@ impl Simulator {
         }
         let change = from_payload::<ConfigurationChange>(job, CHANGE_PATH).map(|change| change.node);
         let is_update = change.is_some();
-        let next = match change {
+        let mut next = match change {
             Some(change) => {
                 let mut next = current.clone().unwrap_or_default();
                 match job.kind {
                     JobKind::UpdateControlPlane => {
                         (next.node.control_plane, next.encryption_keys) = (change.control_plane, encryption_keys(job));
                     }
-                    JobKind::UpdateKubelet => next.node.kubelet = change.kubelet,
+                    JobKind::UpdateKubelet | JobKind::ConvertKubelet => next.node.kubelet = change.kubelet,
                     JobKind::UpdateKubeconfigs => next.node.endpoint = change.endpoint,
                     _ => return Ok(()),
                 }
@@ -115,6 +120,9 @@ impl Simulator {
                 })
                 .or_else(|| current.clone()),
         };
+        if let Some(next) = &mut next {
+            next.conversion.advance(job.kind);
+        }
         let is_reported = next.is_some() && (is_update || job.kind.ends_join());
         if next != current {
             self.store_configuration(next)?;

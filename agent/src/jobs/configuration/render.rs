@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use super::Scope;
-use super::manifest::{is_within, parse};
+use super::manifest::{flag, is_within, parse};
 use crate::clients::api::{self, Request};
 use crate::host::content::read_text;
 use crate::host::static_pods::{API, ETCD, Pod};
@@ -70,6 +70,16 @@ pub(crate) fn version(image: Option<String>) -> Option<VersionNumbers> {
 /// Checks whether 2 versions are known and differ at most in their patch number.
 pub(crate) fn is_same_minor(one: Option<VersionNumbers>, other: Option<VersionNumbers>) -> bool {
     one.zip(other).is_some_and(|(one, other)| (one.major, one.minor) == (other.major, other.minor))
+}
+
+/// Checks whether `name` is safe as the name of an etcd member in a manifest.
+pub(crate) fn is_member_name(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+}
+
+/// Returns the name of the member in etcd's manifest. After a conversion, it differs from the node's name.
+pub(crate) fn member_name(host: &dyn Host) -> Option<String> {
+    flag(&parse(&read_text(host, &ETCD.manifest())), "name").filter(|name| is_member_name(name)).map(str::to_owned)
 }
 
 /// Returns the advertised address of this machine's API server.
@@ -246,11 +256,24 @@ impl Renderer<'_> {
         maps: &ConfigMaps,
         patches: &Patches,
     ) -> Result<Rendered, JobResult> {
+        let paths = scope.documents().into_iter().map(|(_, path)| path);
+        let paths: Vec<String> = paths.filter(|path| scope == Scope::Kubelet || self.host.exists(path)).collect();
+        self.render_paths(scope, maps, patches, &paths).await
+    }
+
+    /// Renders the files of `scope` that have these `paths`, and deletes kubeadm's temporary directories.
+    pub(crate) async fn render_paths(
+        &self,
+        scope: Scope,
+        maps: &ConfigMaps,
+        patches: &Patches,
+        paths: &[String],
+    ) -> Result<Rendered, JobResult> {
         let before = kubeadm_tmp_dirs(self.host);
         let outcome = self.dry_run(scope, maps, patches).await;
         let mut created = kubeadm_tmp_dirs(self.host);
         created.retain(|path| path.contains("dryrun") && !before.contains(path));
-        let rendered = outcome.and_then(|()| self.collect(scope, &created));
+        let rendered = outcome.and_then(|()| self.collect(paths, &created));
         for path in created.iter().map(String::as_str).chain([WORK]) {
             if let Err(error) = self.host.remove_all(path) {
                 tracing::warn!(%error, "cannot delete {path}");
@@ -286,22 +309,34 @@ impl Renderer<'_> {
         self.run_phase(&["etcd", "local", "--dry-run"]).await
     }
 
-    fn collect(&self, scope: Scope, directories: &[String]) -> Result<Rendered, JobResult> {
+    fn collect(&self, paths: &[String], directories: &[String]) -> Result<Rendered, JobResult> {
         let mut rendered = Rendered::new();
-        for (_, path) in scope.documents() {
-            if scope == Scope::ControlPlane && !self.host.exists(&path) {
-                continue;
-            }
+        for path in paths {
             let name = path.rsplit('/').next().unwrap_or_default();
             let mut texts = directories.iter().map(|directory| read_text(self.host, &format!("{directory}/{name}")));
             let Some(text) = texts.find(|text| !text.is_empty()) else {
                 return Err(failed(Cause::InvalidConfiguration, format!("kubeadm did not write {name} under {TMP}")));
             };
-            let text =
-                if scope == Scope::Kubelet { self.with_live_runtime_endpoint(&text) } else { text.as_str().to_owned() };
-            rendered.insert(path, text);
+            let text = if path == KUBELET_CONFIG {
+                self.with_live_runtime_endpoint(&text)
+            } else if *path == ETCD.manifest() {
+                self.with_member_name(&text, member_name(self.host).as_deref().unwrap_or(self.node_name))
+            } else {
+                text.as_str().to_owned()
+            };
+            rendered.insert(path.clone(), text);
         }
         Ok(rendered)
+    }
+
+    /// Replaces the node's name, which kubeadm gives to the member in etcd's rendered `manifest`, with `name`.
+    pub(crate) fn with_member_name(&self, manifest: &str, name: &str) -> String {
+        let node = self.node_name;
+        if flag(&parse(manifest), "name") != Some(node) {
+            return manifest.to_owned();
+        }
+        let named = manifest.replacen(&format!("--name={node}"), &format!("--name={name}"), 1);
+        named.replacen(&format!("--initial-cluster={node}="), &format!("--initial-cluster={name}="), 1)
     }
 
     /// Replaces the placeholder CRI socket in the rendered kubelet configuration `config` with the

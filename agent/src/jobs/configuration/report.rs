@@ -16,8 +16,8 @@ use super::host::HostRecord;
 use super::render::{ConfigMaps, Renderer};
 use super::transaction::{TRANSACTION, Transaction};
 use super::{
-    BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, kubelet_overrides, manifest, registry_hosts,
-    running,
+    BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, kubelet_overrides, layout, manifest,
+    registry_hosts, running,
 };
 use crate::clients::api::{self, Request};
 use crate::host::change_hash;
@@ -64,6 +64,7 @@ impl Kubeadm {
         let host = self.host.as_ref();
         self.add_revisions_to(report);
         report.kubelet_overrides = kubelet_overrides::foreign(host);
+        report.layout = Box::pin(layout::observe(host)).await;
         report.sysctl_overrides = running::sysctl_overrides(host);
         report.ignores_registries = registry_hosts::is_ignored(host, &report.container_runtime);
         report.api_endpoints = kubeconfigs::endpoints(host);
@@ -131,6 +132,7 @@ impl Kubeadm {
         let state = self.drift.state();
         // The sum stays the same when a retry fails, so each retry causes only one check.
         let attempts = state.failures + u64::from(state.retry_at.is_some_and(|at| at <= Instant::now()));
-        change_hash(&(files, attempts, HostRecord::load(host).stamp(host), running::sysctl_overrides(host)))
+        let of_host = (HostRecord::load(host).stamp(host), running::sysctl_overrides(host));
+        change_hash(&(files, attempts, of_host, layout::stamp(host)))
     }
 }

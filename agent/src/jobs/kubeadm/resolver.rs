@@ -26,8 +26,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks whether a job gives the kubelet a configuration from the cluster.
 pub(crate) const fn may_be_inherited_by(kind: JobKind) -> bool {
-    use JobKind::{JoinFinish, JoinPrepare, JoinWhole, JoinWorker, Restore, UpdateKubelet};
-    matches!(kind, JoinPrepare | JoinFinish | JoinWhole | JoinWorker | Restore | UpdateKubelet)
+    use JobKind::{ConvertKubelet, JoinFinish, JoinPrepare, JoinWhole, JoinWorker, Restore, UpdateKubelet};
+    matches!(kind, JoinPrepare | JoinFinish | JoinWhole | JoinWorker | Restore | UpdateKubelet | ConvertKubelet)
 }
 
 /// Awaits `work`, and creates the link as soon as the kubelet needs it. kubeadm may be waiting for a static Pod.

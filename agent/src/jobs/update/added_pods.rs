@@ -89,7 +89,7 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    async fn running_containers(&self) -> Result<Vec<Container>, JobResult> {
+    pub(super) async fn running_containers(&self) -> Result<Vec<Container>, JobResult> {
         let listed = self.host.running_containers(&self.kubeadm.image_pulls().await.socket).await;
         listed.map_err(|error| failed(Cause::Unknown, format!("cannot list the node's containers: {error}")))
     }

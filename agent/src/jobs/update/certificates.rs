@@ -61,7 +61,7 @@ impl Upgrade<'_> {
 
     /// Generates a certificate and its key in [`WORK`], with the key algorithm and validity period
     /// of the current one.
-    async fn generate(
+    pub(super) async fn generate(
         &self,
         Certificate { leaf, field, .. }: Certificate,
         names: &BTreeSet<String>,

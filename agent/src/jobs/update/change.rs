@@ -11,6 +11,7 @@ use crate::host::content::{Content, read_content};
 use crate::host::static_pods::Pod;
 use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::{BASELINE, Scope};
+use crate::jobs::kubeadm::units::KUBEADM_DROP_IN;
 use crate::jobs::write_failure;
 use crate::report::JobResult;
 
@@ -87,10 +88,11 @@ impl Change {
     }
 
     /// Writes the changed files. The record of the applied configuration is written last, because
-    /// it marks the change as complete.
+    /// it marks the change as complete. kubeadm's drop-in comes before it, because with the drop-in, a
+    /// boot makes the kubelet read the other files.
     pub(in crate::jobs) fn write_files(&self, host: &dyn Host) -> Result<(), JobResult> {
         let mut files: Vec<_> = self.files.iter().collect();
-        files.sort_by_key(|(path, _)| *path == APPLIED_PATH);
+        files.sort_by_key(|(path, _)| (*path == APPLIED_PATH, *path == KUBEADM_DROP_IN));
         files.into_iter().try_for_each(|(path, file)| {
             let written = match file {
                 Some((mode, content)) => host.write_atomic(path, *mode, content),

@@ -9,7 +9,7 @@ use muster_model::host::HostSettings;
 use muster_model::job::Effect;
 use muster_model::maintenance::patch::Package;
 use muster_model::release::VersionNumbers;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{OUTAGE_TIMEOUT, Upgrade};
@@ -59,6 +59,10 @@ pub(in crate::jobs) enum Goal<'a> {
     Kubeconfig(Option<i32>),
     /// The kubelet is not the process with this ID.
     KubeletRestart(Option<i32>),
+    /// etcd's static Pod is the member that the masked service was.
+    EtcdPod,
+    /// The kubelet reads kubeadm's files, and has kept its settings and its containers.
+    KubeletUnit,
     HostSettings(&'a HostSettings),
     /// No package is older than in `versions`, except those in `downloaded`.
     Packages {
@@ -73,7 +77,7 @@ pub(in crate::jobs) enum Goal<'a> {
 pub(in crate::jobs) struct Observed(Effect);
 
 /// How the running system differs from a goal.
-enum Deviation {
+pub(super) enum Deviation {
     /// It may end by itself, as when a component starts.
     Transient(String),
     Permanent(String),
@@ -91,6 +95,8 @@ impl Goal<'_> {
             Self::KubeletSettings(_) => (Effect::Kubelet, Cause::LocalChanges),
             Self::Kubeconfig(_) => (Effect::Kubeconfig, Cause::KubeletUnhealthy),
             Self::KubeletRestart(_) => (Effect::KubeletRestart, Cause::KubeletUnhealthy),
+            Self::EtcdPod => (Effect::EtcdPod, Cause::EtcdUnhealthy),
+            Self::KubeletUnit => (Effect::KubeletUnit, Cause::KubeletUnhealthy),
             Self::HostSettings(_) => (Effect::HostSettings, Cause::InvalidConfiguration),
             Self::Packages { .. } => (Effect::Packages, Cause::PreflightFailed),
         }
@@ -140,6 +146,8 @@ impl Upgrade<'_> {
             Goal::KubeletSettings(before) => Box::pin(self.ignored_kubelet_setting(before)).await?,
             Goal::Kubeconfig(old) => self.surviving_kubelet(old).or_else(|| self.other_kubeconfig()).map(Permanent),
             Goal::KubeletRestart(old) => self.surviving_kubelet(old).map(Permanent),
+            Goal::EtcdPod => Box::pin(self.unconverted_etcd()).await.map(Transient),
+            Goal::KubeletUnit => Box::pin(self.unconverted_kubelet()).await?,
             Goal::HostSettings(settings) => {
                 let now = running::reduced_sysctl(host, settings).or_else(|| running::missing_proxy(host));
                 let found = now.or_else(|| running::lost_at_boot(host, settings));
@@ -250,10 +258,16 @@ impl Upgrade<'_> {
     }
 
     /// Reads the kubelet's `/configz`. The error is permanent if this node can never read it.
-    async fn running_kubelet_configuration(&self, files: &KubeletFiles) -> Result<Value, Deviation> {
+    pub(super) async fn running_kubelet_configuration(&self, files: &KubeletFiles) -> Result<Value, Deviation> {
         let unreadable = |why: &str| Deviation::Permanent(why.to_owned());
-        let overrides = configuration::kubelet_overrides::all(self.host, &files.flags);
-        let config = parse(&files.config);
+        let mut overrides = configuration::kubelet_overrides::all(self.host, &files.flags);
+        let mut config = parse(&files.config);
+        // A conversion keeps the node's own address as a flag.
+        let command = self.host.command_line("kubelet").unwrap_or_default();
+        if let Some((_, address)) = flag_values(&command).into_iter().rfind(|(flag, _)| *flag == "--address") {
+            overrides.remove("/address");
+            json_patch::merge(&mut config, &json!({ "address": address }));
+        }
         if LISTENER_FIELDS.iter().any(|field| overrides.contains_key(*field)) || config["enableServer"] == false {
             return Err(unreadable("its API is turned off, or configured outside its file"));
         } else if kubelet_certificate::time_without_serving_certificate(self.host).is_some() {

@@ -18,6 +18,7 @@ use crate::host::content::{read_content, read_text};
 use crate::host::static_pods::{ETCD, PODS};
 use crate::instruction::{JobKind, PayloadFile};
 use crate::jobs::configuration::baseline::{Baseline, DeliveredFile};
+use crate::jobs::configuration::layout::ForeignKubelet;
 use crate::jobs::configuration::manifest::{self, document, is_within, parse};
 use crate::jobs::configuration::render::{self, ConfigMaps, Patches, Rendered, Renderer, write_documents};
 use crate::jobs::configuration::{self, Scope, managed_files};
@@ -33,7 +34,7 @@ const MUST_EXIST: [&str; 5] = ["File", "Directory", "Socket", "CharDevice", "Blo
 impl Upgrade<'_> {
     /// Returns the configuration that Muster last applied to this node. If there is none, returns
     /// an empty configuration with only the kubeadm patches that the job specifies.
-    fn applied(&self) -> NodeConfiguration {
+    pub(super) fn applied(&self) -> NodeConfiguration {
         let part = Part { patches: self.target.patches.clone(), ..Part::default() };
         let fallback = NodeConfiguration { control_plane: part.clone(), kubelet: part, ..NodeConfiguration::default() };
         configuration::applied(self.host).unwrap_or(fallback)
@@ -42,7 +43,7 @@ impl Upgrade<'_> {
     /// Returns the expected content of the node's files, rendering it first if it is missing or
     /// outdated. Without it, manual edits cannot be detected, so a rendering failure is an error if
     /// `is_required` is set.
-    async fn baseline(&self, maps: &ConfigMaps, is_required: bool) -> Result<Baseline, JobResult> {
+    pub(super) async fn baseline(&self, maps: &ConfigMaps, is_required: bool) -> Result<Baseline, JobResult> {
         let mut baseline = Baseline::load(self.host);
         if baseline.is_current(self.host) {
             return Ok(baseline);
@@ -97,6 +98,7 @@ impl Upgrade<'_> {
         let (applied, stored) = (self.applied(), Baseline::load(self.host));
         let has_drift = || !stored.is_current(self.host) || !stored.drift(self.host, scope, &applied).is_empty();
         let is_affected = scope.part(&applied).digest != scope.part(&input.node).digest
+            || input.layout.is_some()
             || (self.target.overwrite_drift && has_drift());
         let mut change = if is_affected {
             Box::pin(self.plan_affected(scope, &input, &applied)).await?
@@ -117,8 +119,7 @@ impl Upgrade<'_> {
     ) -> Result<Change, JobResult> {
         let live = self.config_maps().await?;
         let mut next = live.clone();
-        input.cluster.apply(&mut next.cluster);
-        input.kubelet.apply(&mut next.kubelet);
+        input.apply(&mut next.cluster, &mut next.kubelet);
         // The server's record of ConfigMap edits can be 20 s old.
         let edits = match scope {
             Scope::ControlPlane => config_map::drift(Component::KubeadmConfig, &next.cluster, &input.cluster.desired),
@@ -130,13 +131,17 @@ impl Upgrade<'_> {
             Box::pin(self.renderer(KUBEADM.name).render(scope, &next, &patches)).await.map_err(|outcome| {
                 map_failure_message(outcome, |why| format!("kubeadm cannot render the new configuration: {why}"))
             })?;
-        etcd::check_data_locations(self.host, &rendered)?;
+        etcd::check_data_locations(self.host, &self.keeping_etcd(&rendered, input.layout.as_ref()))?;
         etcd::check_patch_upgrade(self.host, &rendered)?;
         let baseline = self.baseline(&live, !self.target.overwrite_drift).await?;
         let mut change = Change::new(scope, baseline.clone());
         let mut dropped = self.add_managed_files(&mut change, scope, &input.node, applied)?;
         self.add_restarts_for_files(&mut change, scope, &rendered, &patches);
         dropped.extend(self.add_rendered(&mut change, scope, rendered));
+        if let Some(layout) = &input.layout {
+            dropped.retain(|difference| !layout.replaces(difference));
+            self.add_own_api_server(&mut change)?;
+        }
         self.check_local_changes(&dropped)?;
         let removable = match self.job.kind {
             JobKind::PrepareUpdate => Removable::Delivered(&baseline),
@@ -144,7 +149,10 @@ impl Upgrade<'_> {
         };
         encryption::check(self.host, &change, removable)?;
         self.check_volumes(&change)?;
-        if scope == Scope::Kubelet {
+        let converts_kubelet = scope == Scope::Kubelet && input.layout.is_some();
+        if let Some(kubelet) = converts_kubelet.then(|| ForeignKubelet::find(self.host)).flatten() {
+            Box::pin(self.add_kubelet_unit(&mut change, &kubelet, &input.node.kubelet)).await?;
+        } else if scope == Scope::Kubelet {
             self.add_kubelet_flags(&mut change, &applied.kubelet, &input.node.kubelet).await?;
             let next = |path| String::from_utf8_lossy(&change.read(self.host, path).unwrap_or_default()).into_owned();
             self.check_overrides(&read_text(self.host, KUBELET_CONFIG), &next(KUBELET_CONFIG), &next(KUBELET_FLAGS))?;
@@ -161,14 +169,14 @@ impl Upgrade<'_> {
             .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent an invalid configuration change"))
     }
 
-    fn payload_file(&self, path: &str) -> Result<&PayloadFile, JobResult> {
+    pub(super) fn payload_file(&self, path: &str) -> Result<&PayloadFile, JobResult> {
         let file = self.job.payload.files.iter().find(|file| file.path == path);
         file.ok_or_else(|| failed(Cause::PayloadUnreadable, format!("the server did not send {path}")))
     }
 
     /// Returns the kubeadm patches that will apply to `scope` (the control plane or the kubelet)
     /// under the configuration `next`.
-    fn next_patches(
+    pub(super) fn next_patches(
         &self,
         scope: Scope,
         next: &NodeConfiguration,

@@ -17,6 +17,7 @@ use crate::host::content::read_text;
 use crate::host::static_pods::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
 use crate::host::{Call, Host, PodProcess};
 use crate::instruction::JobKind;
+use crate::jobs::configuration::layout::ForeignKubelet;
 use crate::jobs::configuration::render;
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, kubelet_flag};
 use crate::jobs::kubeadm::logs;
@@ -38,7 +39,7 @@ const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs `systemctl`. Ignores job cancellation, because a stopped kubelet must be started again.
-async fn systemctl(host: &dyn Host, arguments: &[&str]) -> Result<(), String> {
+pub(super) async fn systemctl(host: &dyn Host, arguments: &[&str]) -> Result<(), String> {
     run_checked(host, Call::new("systemctl", arguments, OUTAGE_TIMEOUT * 2)).await.map(drop)
 }
 
@@ -198,7 +199,8 @@ impl Upgrade<'_> {
     /// Fails if the running kubelet would not start again, because a manager's policy was edited by hand.
     async fn check_checkpoints(&self) -> Result<(), JobResult> {
         let Some(path) = outdated_checkpoints(self.host).pop().filter(|_| !self.is_drained()) else { return Ok(()) };
-        if systemctl(self.host, &["is-active", "kubelet"]).await.is_err() {
+        // A kubelet that reads another file is not affected by that one.
+        if ForeignKubelet::find(self.host).is_some() || systemctl(self.host, &["is-active", "kubelet"]).await.is_err() {
             return Ok(());
         }
         let message = format!(

@@ -2,12 +2,14 @@
 //! tests/lab/features/upgrades/upgrade.sh covers the real binaries.
 
 mod configuration_changes;
+mod conversions;
 mod credentials;
 mod defragment;
 mod downloads;
 mod effects;
 mod host_settings;
 mod kubeconfigs;
+mod kubespray;
 mod node_software;
 mod package_managers;
 mod probe;

@@ -25,6 +25,7 @@ use crate::jobs::configuration::transaction::{ChangedFile, Kind, TRANSACTION, Tr
 use crate::jobs::configuration::{BASELINE, Scope, render};
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, KUBELET_FLAGS, upgraded_ms};
 use crate::jobs::kubeadm::kubelet_certificate::requests_serving_certificate;
+use crate::jobs::kubeadm::units::KUBEADM_DROP_IN;
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
 
@@ -238,6 +239,9 @@ impl Upgrade<'_> {
         let has_changed = |path: &str| transaction.files.contains_key(path);
         if PODS.iter().any(|pod| has_changed(&pod.manifest())) {
             drop(Box::pin(self.observe(Goal::StaticPods)).await?);
+        }
+        if has_changed(KUBEADM_DROP_IN) {
+            return Box::pin(self.observe(Goal::KubeletUnit)).await.map(drop);
         }
         if self.is_upgrade() || ![KUBELET_CONFIG, KUBELET_FLAGS].into_iter().any(has_changed) {
             return Ok(());

@@ -9,7 +9,9 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::configuration_changes::{Generation, mk_adopted};
+use super::conversions::convert;
 use super::kubeconfigs::{FORMER, mk_node, switch};
+use super::kubespray::mk_kubespray;
 use super::scripted::Deaf;
 use super::*;
 use crate::instruction::PayloadFile;
@@ -38,6 +40,8 @@ fn case(kind: JobKind) -> Option<(Deaf, &'static str)> {
         JobKind::PreparePatch => (Deaf::Apt, "cannot get the canary's fix 2"),
         JobKind::Patch => (Deaf::Apt, "did not install fix 2"),
         JobKind::DefragmentEtcd => (Deaf::Etcd, "90 of the 100 MiB of etcd's database are still free"),
+        JobKind::ConvertEtcd => (Deaf::Manifests, "the static Pod is the member"),
+        JobKind::ConvertKubelet => (Deaf::Kubelet, "/configz has another maxPods than before"),
         JobKind::UpgradeAgent => return None,
         // It changes nothing, and its result is the answer of a real API server.
         JobKind::RunSnapshotCopy => return None,
@@ -48,6 +52,7 @@ fn case(kind: JobKind) -> Option<(Deaf, &'static str)> {
 async fn run(kind: JobKind, deaf: Option<Deaf>) -> Result<(), Failure> {
     let (host, target) = match kind {
         JobKind::UpdateKubeconfigs => (mk_node(&[("kubelet", FORMER)]), Target::default()),
+        JobKind::ConvertEtcd | JobKind::ConvertKubelet => (mk_kubespray(3), Target::default()),
         _ => mk_adopted(),
     };
     host.world().deaf = deaf;
@@ -62,6 +67,7 @@ async fn run(kind: JobKind, deaf: Option<Deaf>) -> Result<(), Failure> {
             host.world().etcd_databases = vec![database];
             execute_argument(&Kubeadm::new(host), kind, JobArgument::None, Payload::default()).await
         }
+        JobKind::ConvertEtcd | JobKind::ConvertKubelet => convert(&host, kind).await,
         JobKind::RestartKubelet => {
             execute_argument(&Kubeadm::new(host), kind, JobArgument::None, Payload::default()).await
         }

@@ -15,12 +15,15 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
+use super::kubespray::Kubespray;
 use super::stock_machine::StockMachine;
 use crate::clients::ClusterHost;
 use crate::clients::api::{self, KubeletListener, Request, Response};
 use crate::clients::etcd::EtcdError;
 use crate::host::static_pods::PODS;
-use crate::host::{Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PodProcess, Volume};
+use crate::host::{
+    Call, Container, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PodProcess, Volume,
+};
 use crate::jobs::configuration::manifest::parse;
 use crate::jobs::configuration::render::{CONFIG, name_and_tag};
 use crate::jobs::kubeadm;
@@ -201,6 +204,10 @@ pub(super) struct World {
     /// The modification time of the files that are written next. Processes have started at 0.
     pub(super) clock_ms: u64,
     pub(super) written_ms: BTreeMap<String, u64>,
+    /// The target of each symlink. No path is resolved through them.
+    pub(super) links: BTreeMap<String, String>,
+    /// The services of a node that Kubespray has installed.
+    pub(super) kubespray: Option<Kubespray>,
 }
 
 impl World {
@@ -229,6 +236,7 @@ impl World {
     /// Starts the kubelet and its static Pods. A Pod whose old process still holds its port is not
     /// replaced.
     pub(super) fn start_kubelet(&mut self) {
+        self.load_kubelet_unit();
         let version = self.file("/usr/bin/kubelet");
         let settings = self.file(SETTINGS);
         let crashes_on = self.crashes_on;
@@ -275,7 +283,7 @@ impl World {
         if words[0] == "certs" {
             let names = api::items(&cluster["apiServer"]["certSANs"]).iter().filter_map(Value::as_str);
             let names: Vec<&str> = names.chain(["kubernetes"]).collect();
-            let stem = format!("{}/{}", api::text(&cluster["certificatesDir"]), words[1]);
+            let stem = format!("{}/{}", api::text(&cluster["certificatesDir"]), words[1]).replace("/etcd-", "/etcd/");
             self.write(&format!("{stem}.crt"), &mk_certificate(&names));
             return self.write(&format!("{stem}.key"), "new key");
         }
@@ -290,7 +298,8 @@ impl World {
             return self.write(&format!("{directory}/config.yaml"), &settings.to_string());
         }
         for pod in PODS.into_iter().filter(|pod| (pod.name == "etcd") == (words[0] == "etcd")) {
-            self.write(&format!("{directory}/{}.yaml", pod.name), &render_manifest(pod.name, cluster, kubeadm));
+            let manifest = self.with_etcd_flags(&render_manifest(pod.name, cluster, kubeadm), cluster);
+            self.write(&format!("{directory}/{}.yaml", pod.name), &manifest);
         }
     }
 
@@ -447,7 +456,9 @@ impl World {
 
     fn run(&mut self, program: &str, words: &[&str], line: &str) -> Result<String, String> {
         let version = self.file(&self.find(program).unwrap_or_default());
-        if let Some(answer) = self.run_on_stock_machine(program, &version, words) {
+        if let Some(answer) =
+            self.run_on_stock_machine(program, &version, words).or_else(|| self.run_on_kubespray(program, words))
+        {
             return answer;
         }
         match (program.rsplit('/').next().unwrap(), words) {
@@ -519,7 +530,27 @@ impl Host for Scripted {
         self.world().files.get(path).map(|text| text.clone().into_bytes()).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
     fn exists(&self, path: &str) -> bool {
-        self.world().files.contains_key(path)
+        let world = self.world();
+        world.files.contains_key(path) || world.links.contains_key(path)
+    }
+    fn link_target(&self, path: &str) -> Option<String> {
+        self.world().links.get(path).cloned()
+    }
+    fn write_link(&self, path: &str, target: &str) -> io::Result<()> {
+        let mut world = self.alive()?;
+        world.files.remove(path);
+        world.links.insert(path.to_owned(), target.to_owned());
+        Ok(())
+    }
+    fn exchange(&self, link: &str, directory: &str) -> io::Result<()> {
+        let mut world = self.alive()?;
+        let target = world.links.remove(link).unwrap();
+        world.links.insert(directory.to_owned(), target);
+        Ok(())
+    }
+    async fn running_containers(&self, _: &str) -> io::Result<Vec<Container>> {
+        let ids = self.world().container_ids().ok_or(io::ErrorKind::Unsupported)?;
+        Ok(ids.map(|id| Container { id, pod: String::new(), name: String::new(), created_ms: 0 }).into())
     }
     fn is_nonempty_dir(&self, _: &str) -> bool {
         false
@@ -550,7 +581,11 @@ impl Host for Scripted {
         }
     }
     fn write_atomic(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
-        self.alive().map(|mut world| world.write(path, &String::from_utf8_lossy(content)))
+        let mut world = self.alive()?;
+        world.links.remove(path);
+        world.write(path, &String::from_utf8_lossy(content));
+        world.notice(path);
+        Ok(())
     }
     fn sync_dirs(&self, _: &[&str]) -> io::Result<()> {
         let mut world = self.world();
@@ -562,7 +597,11 @@ impl Host for Scripted {
         Ok(())
     }
     fn remove(&self, path: &str) -> io::Result<()> {
-        self.alive().map(|mut world| drop(world.files.remove(path)))
+        let mut world = self.alive()?;
+        world.links.remove(path);
+        world.files.remove(path);
+        world.notice(path);
+        Ok(())
     }
     fn pod_processes(&self, programs: &[&'static str]) -> Vec<PodProcess> {
         let running = programs.iter().filter(|program| self.world().running.contains_key(**program));
@@ -574,7 +613,10 @@ impl Host for Scripted {
         };
         running.map(|program| PodProcess { program, pid: pid(program), started_ms: 0 }).collect()
     }
-    fn process_words(&self, pid: i32, _: &str) -> Option<Zeroizing<Vec<String>>> {
+    fn process_words(&self, pid: i32, name: &str) -> Option<Zeroizing<Vec<String>>> {
+        if let Some(words) = self.world().kubespray_process(pid, name) {
+            return Some(Zeroizing::new(words));
+        }
         let pod = PODS.into_iter().find(|pod| pod.process(self).is_some_and(|it| it.pid == pid))?;
         let world = self.world();
         let manifest: Value = serde_json::from_str(&world.file(&pod.manifest())).unwrap_or_default();
@@ -687,7 +729,11 @@ impl Host for Scripted {
 impl ClusterHost for Scripted {
     async fn kubelet_configuration(&self, _: &KubeletListener) -> Result<Response, String> {
         let world = self.world();
-        let settings = if world.deaf == Some(Deaf::Kubelet) { json!({}) } else { parse(&world.file(SETTINGS)) };
+        let settings = match &world.kubespray {
+            Some(kubespray) => kubespray.settings.clone(),
+            None if world.deaf == Some(Deaf::Kubelet) => json!({}),
+            None => parse(&world.file(SETTINGS)),
+        };
         Ok(Response { status: 200, body: json!({ "kubeletconfig": settings }).to_string().into() })
     }
     async fn compact_etcd(&self, compaction: crate::clients::etcd::Compaction) -> Result<(), EtcdError> {
@@ -718,6 +764,9 @@ impl ClusterHost for Scripted {
             MemberReport { status: Some(status), ..MemberReport::default() }
         };
         let world = self.world();
+        if let Some(report) = world.kubespray_etcd() {
+            return Ok(report);
+        }
         let mut members: Vec<MemberReport> = world.etcd_versions.iter().map(member).collect();
         let databases = world.etcd_databases.iter().cloned();
         members.extend(databases.map(|status| MemberReport { status: Some(status), ..MemberReport::default() }));
@@ -747,7 +796,7 @@ impl ClusterHost for Scripted {
         if is_linearizable && self.world().lacks_quorum {
             return Err(EtcdError::Unreachable("no leader".to_owned()));
         }
-        let members = EtcdMembers { members: Vec::new(), self_id: String::new() };
+        let members = EtcdMembers { members: Vec::new(), self_id: self.world().member_id() };
         self.world().running.get("etcd").map(|_| members).ok_or_else(|| EtcdError::Unreachable("refused".to_owned()))
     }
 }
