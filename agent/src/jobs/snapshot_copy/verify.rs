@@ -51,7 +51,7 @@ enum Unlisted {
 impl Unlisted {
     fn of(status: u16, message: &str, uses_kms: bool) -> Self {
         let is_of_plugin = ["DEK", "kms", "KMS", "dial unix"].iter().any(|word| message.contains(word));
-        let lacks_key = message.contains("no matching prefix") || message.contains("identity transformer");
+        let lacks_key = message.contains("no matching ") || message.contains("identity transformer");
         if message.contains("conversion webhook for") {
             Self::Needs("conversion webhook")
         } else if uses_kms && !lacks_key && (is_of_plugin || message.contains("transform") || status == 504) {
@@ -218,7 +218,7 @@ mod tests {
 
     #[test]
     fn missing_key_fails_a_drill_but_an_unreachable_service_does_not() {
-        let missing = r#"unable to transform key "/registry/secrets/a/b": no matching prefix found"#;
+        let missing = r#"unable to transform key "/registry/secrets/a/b": no matching key was found for the provided Secretbox transformer"#;
         let plugin = r#"unable to transform key "/registry/secrets/a/b": failed to decrypt DEK, error: rpc error"#;
         for uses_kms in [false, true] {
             assert_eq!(Unlisted::of(500, missing, uses_kms), Unlisted::Rejected(missing.to_owned()));
