@@ -42,7 +42,7 @@ const BOXED: [&str; 8] = [
 
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
-const SECRET: [&str; 26] = [
+const SECRET: [&str; 27] = [
     ".muster.enrolment.v1.Authorization",
     ".muster.enrolment.v1.AuthorizationCode",
     ".muster.enrolment.v1.SignInRequest",

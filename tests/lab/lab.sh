@@ -253,10 +253,13 @@ scan_for_secrets() { # NODE…
 # --- The cluster, asked directly
 
 kubectl() { node exec "$CONTROL_PLANE" kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
+# Uses kubeadm's client certificate, or else the settings of Kubespray's etcd service.
 etcdctl() {
-  local pki=${CERTIFICATES:-/etc/kubernetes/pki}/etcd
-  node exec "$CONTROL_PLANE" etcdctl --endpoints https://127.0.0.1:2379 --cacert "$pki/ca.crt" \
-    --cert "$pki/healthcheck-client.crt" --key "$pki/healthcheck-client.key" "$@"
+  # shellcheck disable=SC2016 # for the machine's shell
+  node exec "$CONTROL_PLANE" sh -c '
+    if [ ! -e "$0/healthcheck-client.crt" ] && [ -e /etc/etcd.env ]; then exec env $(grep ^ETCDCTL_ /etc/etcd.env) etcdctl "$@"; fi
+    exec etcdctl --endpoints https://127.0.0.1:2379 --cacert "$0/ca.crt" --cert "$0/healthcheck-client.crt" --key "$0/healthcheck-client.key" "$@"
+  ' "${CERTIFICATES:-/etc/kubernetes/pki}/etcd" "$@"
 }
 etcd_members() { etcdctl member list -w table; }
 # Prints the names of etcd's voters, and "learner" for each other member.
@@ -291,7 +294,8 @@ check_approvals() {
 
 observer() { in_lab "$HERE/fixtures/observer.py" "$1" "$WORK/observer" "${@:2}"; }
 has_initialised() {
-  node exec "$CONTROL_PLANE" sh -c '[ -e /etc/kubernetes/admin.conf ] && ! pgrep -x kubeadm' && kubectl -n kube-system get service kube-dns
+  node exec "$CONTROL_PLANE" sh -c '[ -e /etc/kubernetes/admin.conf ] && ! pgrep -x kubeadm' &&
+    kubectl -n kube-system get services -l k8s-app=kube-dns -o name | grep .
 }
 set_up_observer() {
   local directory=$WORK/observer

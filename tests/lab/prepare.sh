@@ -33,6 +33,7 @@
 #
 #   grpcurl/          a gRPC client that is independent of Muster
 #   helm/             Helm 3 and 4, as 3/helm and 4/helm
+#   kubespray/        images for Kubespray's layout: nginx, and etcd under its true version. It needs a prepared version
 #   managers/         apt and rpm of Debian 12 and 13, in the root file systems bookworm/ and trixie/
 #   seaweedfs/        an S3 server, which s3.sh runs
 #
@@ -138,6 +139,22 @@ build_managers() {
     mmdebstrap --mode=root --variant=apt --keyring="$KEYRING" --include=gpg,gpg-agent,rpm --dpkgopt=force-unsafe-io \
       --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/man/*' $release $release "deb $(host_mirror) $release main"
   done
+}
+
+build_kubespray() {
+  local etcd
+  # kubeadm's tags name other versions than Debian's, which the etcd services run.
+  for etcd in "$LAB"/tools/etcd{,-newer}; do
+    "$PARTS/images/pack.py" "${etcd##*/}.tar" "registry.k8s.io/etcd:$("$etcd" --version | sed -n 's/^etcd Version: //p')-0" \
+      "/usr/local/bin/etcd=$PARTS/images/etcd" "/usr/local/bin/etcd-of-debian=$etcd" "/usr/local/bin/etcdutl=$LAB/tools/etcdutl" \
+      "/bin/sh=$LAB/debian/usr/bin/busybox"
+  done
+  LAB=$LAB unshare --net --pid --fork --kill-child bash -euc "$(declare -f push_images); push_images"
+  # An image gets its shared libraries from the host, so nginx comes from the host's release.
+  from_debian "$PWD/tree" "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" libnginx-mod-stream nginx
+  "$PARTS/images/pack.py" nginx.tar docker.io/library/nginx:1.28.2-alpine "/start=$PARTS/nginx" /usr/sbin/nginx=tree/usr/sbin/nginx \
+    /usr/lib/nginx/ngx_stream_module.so=tree/usr/lib/nginx/modules/ngx_stream_module.so "/bin/sh=$LAB/debian/usr/bin/busybox"
+  rm -r tree
 }
 
 build_seaweedfs() {
@@ -333,7 +350,7 @@ flock 9
 command -v micromamba >/dev/null || HOST_PACKAGES+=(python3-venv)
 install_packages "${HOST_PACKAGES[@]}"
 if [ -n "$TOOL" ]; then
-  for name; do is_among "$name" grpcurl helm managers seaweedfs || usage; stage "$name" "build_$name"; done
+  for name; do is_among "$name" grpcurl helm kubespray managers seaweedfs || usage; stage "$name" "build_$name"; done
   exit
 fi
 stage debian build_debian "$RELEASE" "$MACHINE_PACKAGES"

@@ -1941,6 +1941,58 @@ pub struct UpgradeClusterRequest {
     #[prost(message, optional, tag = "4")]
     pub options: ::core::option::Option<RolloutOptions>,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct ConvertClusterRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The cluster's name, ID or unique ID prefix.
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    /// Only return the plan.
+    #[prost(bool, tag = "3")]
+    pub dry_run: bool,
+    /// The `digest` of the plan that the user has confirmed. The request fails if the plan is now another. Empty
+    /// accepts any.
+    #[prost(string, tag = "4")]
+    pub digest: ::prost::alloc::string::String,
+    /// The files etcd/ca.crt and etcd/ca.key. Needed to convert etcd, unless the import had them.
+    #[prost(message, repeated, tag = "5")]
+    pub etcd_ca: ::prost::alloc::vec::Vec<PkiFile>,
+    /// The new control plane endpoint, as HOST:PORT. Empty keeps the endpoint, unless `virtual_ip` is set.
+    #[prost(string, tag = "6")]
+    pub endpoint: ::prost::alloc::string::String,
+    /// The virtual IP that the control planes hold afterwards.
+    #[prost(string, tag = "7")]
+    pub virtual_ip: ::prost::alloc::string::String,
+    /// The etcd image, as REPOSITORY/etcd:TAG. Empty selects kubeadm's image of the running version.
+    #[prost(string, tag = "8")]
+    pub etcd_image: ::prost::alloc::string::String,
+    /// Ignore the cluster's maintenance windows.
+    #[prost(bool, tag = "9")]
+    pub now: bool,
+    /// Discard local changes to the static Pods and to kubeadm's ConfigMaps.
+    #[prost(bool, tag = "10")]
+    pub overwrite_drift: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ConversionPlan {
+    /// The steps, warnings and blockers. Only a dry run returns blockers; otherwise they fail the request.
+    #[prost(message, optional, tag = "1")]
+    pub rollout: ::core::option::Option<RolloutPlan>,
+    /// The changes to the cluster file, one line each.
+    #[prost(string, repeated, tag = "2")]
+    pub changes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Messages that describe the consequences of the conversion.
+    #[prost(string, repeated, tag = "3")]
+    pub notes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// A value that changes with the settings that the nodes would get.
+    #[prost(string, tag = "4")]
+    pub digest: ::prost::alloc::string::String,
+    /// The operation that the request has started or continued, if any.
+    #[prost(message, repeated, tag = "5")]
+    pub operations: ::prost::alloc::vec::Vec<Operation>,
+}
 /// The options of a rollout. Repeating a request with other options updates the running rollout.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RolloutOptions {
@@ -2412,6 +2464,9 @@ pub struct Rollout {
     /// Whether the rollout applies passes of a CA rotation. Each stage's `version` then names its pass.
     #[prost(bool, tag = "10")]
     pub rotates_ca: bool,
+    /// Whether the rollout converts the cluster to kubeadm's layout.
+    #[prost(bool, tag = "11")]
+    pub converts_layout: bool,
 }
 /// Nested message and enum types in `Rollout`.
 pub mod rollout {
@@ -3309,6 +3364,35 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Plans the conversion of an adopted cluster to kubeadm's layout and, unless this is a dry run, starts or
+        /// continues it. The stream's single message takes a few seconds. Served by voters only. See
+        /// docs/reference/conversion.md.
+        pub async fn convert_cluster(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ConvertClusterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ConversionPlan>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ClusterService/ConvertCluster",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ClusterService", "ConvertCluster"),
+                );
+            self.inner.server_streaming(req, path, codec).await
+        }
         /// Pauses a cluster's upgrades, reboots and drains. Those in progress run to completion.
         pub async fn pause_maintenance(
             &mut self,
@@ -3616,6 +3700,22 @@ pub mod cluster_service_server {
             &self,
             request: tonic::Request<super::UpgradeClusterRequest>,
         ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
+        /// Server streaming response type for the ConvertCluster method.
+        type ConvertClusterStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::ConversionPlan, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Plans the conversion of an adopted cluster to kubeadm's layout and, unless this is a dry run, starts or
+        /// continues it. The stream's single message takes a few seconds. Served by voters only. See
+        /// docs/reference/conversion.md.
+        async fn convert_cluster(
+            &self,
+            request: tonic::Request<super::ConvertClusterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::ConvertClusterStream>,
+            tonic::Status,
+        >;
         /// Pauses a cluster's upgrades, reboots and drains. Those in progress run to completion.
         async fn pause_maintenance(
             &self,
@@ -4560,6 +4660,53 @@ pub mod cluster_service_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ClusterService/ConvertCluster" => {
+                    #[allow(non_camel_case_types)]
+                    struct ConvertClusterSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::ServerStreamingService<super::ConvertClusterRequest>
+                    for ConvertClusterSvc<T> {
+                        type Response = super::ConversionPlan;
+                        type ResponseStream = T::ConvertClusterStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ConvertClusterRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::convert_cluster(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ConvertClusterSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

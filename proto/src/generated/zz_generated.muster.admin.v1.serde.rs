@@ -7718,6 +7718,415 @@ impl<'de> serde::Deserialize<'de> for control_plane_certificates::Renewal {
         deserializer.deserialize_any(GeneratedVisitor)
     }
 }
+impl serde::Serialize for ConversionPlan {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ConversionPlan", len)?;
+        if let Some(v) = self.rollout.as_ref() {
+            struct_ser.serialize_field("rollout", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("changes", &self.changes)?;
+        }
+        if true {
+            struct_ser.serialize_field("notes", &self.notes)?;
+        }
+        if true {
+            struct_ser.serialize_field("digest", &self.digest)?;
+        }
+        if true {
+            struct_ser.serialize_field("operations", &self.operations)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ConversionPlan {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "rollout",
+            "changes",
+            "notes",
+            "digest",
+            "operations",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Rollout,
+            Changes,
+            Notes,
+            Digest,
+            Operations,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "rollout" => Ok(GeneratedField::Rollout),
+                            "changes" => Ok(GeneratedField::Changes),
+                            "notes" => Ok(GeneratedField::Notes),
+                            "digest" => Ok(GeneratedField::Digest),
+                            "operations" => Ok(GeneratedField::Operations),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ConversionPlan;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ConversionPlan")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ConversionPlan, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut rollout__ = None;
+                let mut changes__ = None;
+                let mut notes__ = None;
+                let mut digest__ = None;
+                let mut operations__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Rollout => {
+                            if rollout__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("rollout"));
+                            }
+                            rollout__ = map_.next_value()?;
+                        }
+                        GeneratedField::Changes => {
+                            if changes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("changes"));
+                            }
+                            changes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Notes => {
+                            if notes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("notes"));
+                            }
+                            notes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Digest => {
+                            if digest__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("digest"));
+                            }
+                            digest__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Operations => {
+                            if operations__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("operations"));
+                            }
+                            operations__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ConversionPlan {
+                    rollout: rollout__,
+                    changes: changes__.unwrap_or_default(),
+                    notes: notes__.unwrap_or_default(),
+                    digest: digest__.unwrap_or_default(),
+                    operations: operations__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ConversionPlan", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ConvertClusterRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ConvertClusterRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
+        }
+        if true {
+            struct_ser.serialize_field("digest", &self.digest)?;
+        }
+        if true {
+            struct_ser.serialize_field("etcdCa", &self.etcd_ca)?;
+        }
+        if true {
+            struct_ser.serialize_field("endpoint", &self.endpoint)?;
+        }
+        if true {
+            struct_ser.serialize_field("virtualIp", &self.virtual_ip)?;
+        }
+        if true {
+            struct_ser.serialize_field("etcdImage", &self.etcd_image)?;
+        }
+        if true {
+            struct_ser.serialize_field("now", &self.now)?;
+        }
+        if true {
+            struct_ser.serialize_field("overwriteDrift", &self.overwrite_drift)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ConvertClusterRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "dry_run",
+            "dryRun",
+            "digest",
+            "etcd_ca",
+            "etcdCa",
+            "endpoint",
+            "virtual_ip",
+            "virtualIp",
+            "etcd_image",
+            "etcdImage",
+            "now",
+            "overwrite_drift",
+            "overwriteDrift",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            DryRun,
+            Digest,
+            EtcdCa,
+            Endpoint,
+            VirtualIp,
+            EtcdImage,
+            Now,
+            OverwriteDrift,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
+                            "digest" => Ok(GeneratedField::Digest),
+                            "etcdCa" | "etcd_ca" => Ok(GeneratedField::EtcdCa),
+                            "endpoint" => Ok(GeneratedField::Endpoint),
+                            "virtualIp" | "virtual_ip" => Ok(GeneratedField::VirtualIp),
+                            "etcdImage" | "etcd_image" => Ok(GeneratedField::EtcdImage),
+                            "now" => Ok(GeneratedField::Now),
+                            "overwriteDrift" | "overwrite_drift" => Ok(GeneratedField::OverwriteDrift),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ConvertClusterRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ConvertClusterRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ConvertClusterRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut dry_run__ = None;
+                let mut digest__ = None;
+                let mut etcd_ca__ = None;
+                let mut endpoint__ = None;
+                let mut virtual_ip__ = None;
+                let mut etcd_image__ = None;
+                let mut now__ = None;
+                let mut overwrite_drift__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Digest => {
+                            if digest__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("digest"));
+                            }
+                            digest__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::EtcdCa => {
+                            if etcd_ca__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("etcdCa"));
+                            }
+                            etcd_ca__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Endpoint => {
+                            if endpoint__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("endpoint"));
+                            }
+                            endpoint__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::VirtualIp => {
+                            if virtual_ip__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("virtualIp"));
+                            }
+                            virtual_ip__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::EtcdImage => {
+                            if etcd_image__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("etcdImage"));
+                            }
+                            etcd_image__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Now => {
+                            if now__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("now"));
+                            }
+                            now__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::OverwriteDrift => {
+                            if overwrite_drift__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("overwriteDrift"));
+                            }
+                            overwrite_drift__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ConvertClusterRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
+                    digest: digest__.unwrap_or_default(),
+                    etcd_ca: etcd_ca__.unwrap_or_default(),
+                    endpoint: endpoint__.unwrap_or_default(),
+                    virtual_ip: virtual_ip__.unwrap_or_default(),
+                    etcd_image: etcd_image__.unwrap_or_default(),
+                    now: now__.unwrap_or_default(),
+                    overwrite_drift: overwrite_drift__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ConvertClusterRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Cordon {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -25859,6 +26268,9 @@ impl serde::Serialize for Rollout {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Rollout", len)?;
         if true {
             struct_ser.serialize_field("from", &self.from)?;
@@ -25892,6 +26304,9 @@ impl serde::Serialize for Rollout {
         if true {
             struct_ser.serialize_field("rotatesCa", &self.rotates_ca)?;
         }
+        if true {
+            struct_ser.serialize_field("convertsLayout", &self.converts_layout)?;
+        }
         struct_ser.end()
     }
 }
@@ -25914,6 +26329,8 @@ impl<'de> serde::Deserialize<'de> for Rollout {
             "generation",
             "rotates_ca",
             "rotatesCa",
+            "converts_layout",
+            "convertsLayout",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -25928,6 +26345,7 @@ impl<'de> serde::Deserialize<'de> for Rollout {
             MachinesDone,
             Generation,
             RotatesCa,
+            ConvertsLayout,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -25959,6 +26377,7 @@ impl<'de> serde::Deserialize<'de> for Rollout {
                             "machinesDone" | "machines_done" => Ok(GeneratedField::MachinesDone),
                             "generation" => Ok(GeneratedField::Generation),
                             "rotatesCa" | "rotates_ca" => Ok(GeneratedField::RotatesCa),
+                            "convertsLayout" | "converts_layout" => Ok(GeneratedField::ConvertsLayout),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -25988,6 +26407,7 @@ impl<'de> serde::Deserialize<'de> for Rollout {
                 let mut machines_done__ = None;
                 let mut generation__ = None;
                 let mut rotates_ca__ = None;
+                let mut converts_layout__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::From => {
@@ -26056,6 +26476,12 @@ impl<'de> serde::Deserialize<'de> for Rollout {
                             }
                             rotates_ca__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ConvertsLayout => {
+                            if converts_layout__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("convertsLayout"));
+                            }
+                            converts_layout__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Rollout {
@@ -26069,6 +26495,7 @@ impl<'de> serde::Deserialize<'de> for Rollout {
                     machines_done: machines_done__.unwrap_or_default(),
                     generation: generation__.unwrap_or_default(),
                     rotates_ca: rotates_ca__.unwrap_or_default(),
+                    converts_layout: converts_layout__.unwrap_or_default(),
                 })
             }
         }
