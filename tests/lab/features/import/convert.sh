@@ -33,7 +33,7 @@ RELEASE_URL=''
 # Runs the commands below a heading of the guide, with the lab's names.
 follow_guide() { # HEADING
   commands_in $GUIDE "$1" | sed -E "s/\bnode([1-4])\b/n\1/g; s/\bold\b/lab/g; s/192\.0\.2\.10\b/$VIRTUAL_IP/
-    s|https://dl\.k8s\.io[^']*|${BINARIES_URL:-}|; /cluster (convert|upgrade)/{/--dry-run/!s/\$/ --yes/}" | type_on s1
+    s|https://dl\.k8s\.io[^']*|${BINARIES_URL:-}|; /cluster (apply|convert|upgrade)/{/--dry-run/!s/\$/ --yes/}" | type_on s1
 }
 # Prints the identity of each Pod and container, except for the static Pods and kube-proxy, which a conversion restarts.
 workloads() {
@@ -103,6 +103,7 @@ convert() {
   before=$(workloads) since=$(date +%s)
   follow_guide 'Convert the cluster' 2>&1 | tee "$WORK/conversion.txt"
   check "the plan warns against Kubespray" "$(count 'do not run Kubespray' cat "$WORK/conversion.txt")" 2
+  check "it names the file that new control planes need" "$(count 'needs /etc/kubernetes/kubescheduler-config.yaml:' cat "$WORK/conversion.txt")" 2
   check "no workload was restarted" "$(diff <(echo "$before") <(workloads))" ""
   check_longest_outage api 5 "$since"
 }
@@ -131,6 +132,7 @@ check_converted() {
 
 test_replacement() {
   local id
+  follow_guide 'Prepare for new machines'
   destroy n1
   empty_machine n5
   id=$(pending_id n5)

@@ -23,6 +23,8 @@ kubespray_cluster() { # "CONTROL-PLANE…" "WORKER…"
   node exec "$CONTROL_PLANE" tar -C /etc/kubernetes -c admin.conf ssl | tar -C "$WORK" -x
   chmod -R go= "$WORK"
   wait_for_ready_nodes $((${#KUBESPRAY_PLANES[@]} + ${#KUBESPRAY_WORKERS[@]}))
+  # Kubespray installs CoreDNS last, so its replicas run on different nodes.
+  kubespray_file "$CONTROL_PLANE" coredns.yaml | kubectl apply -f - >/dev/null
   wait_for_observer
   for_each kubespray_finish "${KUBESPRAY_PLANES[@]}" "${KUBESPRAY_WORKERS[@]}"
 }
@@ -139,7 +141,7 @@ kubespray_init() {
   kubectl -n kube-system get configmap kube-proxy -o yaml | sed 's|server: .*|server: https://127.0.0.1:6443|' | kubectl replace -f - >/dev/null
   kubectl -n kube-system delete pods -l k8s-app=kube-proxy --wait=false >/dev/null
   kubectl create clusterrolebinding kubespray:system:node --clusterrole system:node --group system:nodes >/dev/null
-  { cat "$WORK/network-plugin.yaml"; echo ---; kubespray_file "$CONTROL_PLANE" coredns.yaml; } | kubectl apply -f - >/dev/null
+  kubectl apply -f - <"$WORK/network-plugin.yaml" >/dev/null
 }
 
 kubespray_join() { # NODE
