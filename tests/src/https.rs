@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
 
@@ -30,6 +30,8 @@ impl WebCa {
     /// Returns any error from rcgen.
     pub fn new() -> Result<Self> {
         let mut params = CertificateParams::default();
+        // OpenSSL takes a certificate for self-signed if its subject is that of its issuer.
+        params.distinguished_name.push(DnType::CommonName, "Web CA");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Ok(Self { params, key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)? })
     }

@@ -13,6 +13,7 @@ use crate::world::driver::done;
 use crate::world::{World, c1, driver::failure, has_event};
 
 mod histories;
+mod hosts;
 mod replacing;
 
 /// Returns a member named `cp{machine}` at `192.0.2.{machine}`. An unstarted member has no name.

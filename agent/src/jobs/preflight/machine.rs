@@ -73,7 +73,7 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
     checks.future_pod_traffic(&firewalls);
     checks.network_manager_settings().await;
     checks.automatic_updates().await;
-    checks.reach().await;
+    checks.reach(super::reachability::LIMIT).await;
     if let Some(required) = &requirements.virtual_ip
         && let Err(message) = Box::pin(preflight::check(host, required)).await
     {
@@ -86,7 +86,7 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
 /// Runs only the checks that connect to other machines.
 pub(super) async fn network_findings(host: &dyn Host, requirements: &Requirements, report: &Preflight) -> Vec<Finding> {
     let mut checks = Checks { host, requirements, report, findings: Vec::new() };
-    checks.reach().await;
+    checks.reach(super::reachability::BLOCKING_LIMIT).await;
     checks.findings
 }
 

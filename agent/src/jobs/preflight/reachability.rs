@@ -14,7 +14,10 @@ use super::system;
 
 /// The timeout for each DNS lookup and TCP connection attempt. It is long enough for one lost
 /// packet to be retransmitted.
-const LIMIT: Duration = Duration::from_secs(2);
+pub(super) const LIMIT: Duration = Duration::from_secs(2);
+/// The timeout where a failure blocks a rollout. The container runtime waits for the third name server, which
+/// resolv.conf(5) asks after 10 s.
+pub(super) const BLOCKING_LIMIT: Duration = Duration::from_secs(12);
 /// Substrings of the glibc and musl errors for a name that definitely does not exist.
 const UNKNOWN_NAME: [&str; 3] = ["not known", "does not resolve", "No address associated"];
 /// The guest address that every VirtualBox or QEMU NAT adapter assigns.
@@ -37,28 +40,28 @@ fn hosts_dirs(settings: &str) -> impl Iterator<Item = &str> {
     settings.lines().filter_map(|line| system::value_of(line, "config_path"))
 }
 
-fn start_connections(targets: Vec<Target>) -> JoinSet<(Option<String>, Target)> {
+fn start_connections(targets: Vec<Target>, limit: Duration) -> JoinSet<(Option<String>, Target)> {
     let connect = |target: Target| async move {
-        (muster_dial::tcp(&target.0, LIMIT).await.err().map(|why| why.to_string()), target)
+        (muster_dial::tcp(&target.0, limit).await.err().map(|why| why.to_string()), target)
     };
     targets.into_iter().map(connect).collect()
 }
 
 impl Checks<'_> {
-    pub(super) async fn reach(&mut self) {
+    pub(super) async fn reach(&mut self, limit: Duration) {
         let mut targets = self.registries().await;
         for authority in &self.requirements.etcd {
             let fix =
                 "start etcd there, or open its ports in any firewalls; control planes need 2379 and 2380 both ways";
             targets.push((authority.clone(), "Etcd", "etcd".to_owned(), fix.to_owned()));
         }
-        let tries = start_connections(targets);
+        let tries = start_connections(targets, limit);
         self.endpoint().await;
         self.report_failures(tries).await;
     }
 
     pub(super) async fn connect(&mut self, targets: Vec<Target>) {
-        self.report_failures(start_connections(targets)).await;
+        self.report_failures(start_connections(targets, BLOCKING_LIMIT)).await;
     }
 
     async fn report_failures(&mut self, tries: JoinSet<(Option<String>, Target)>) {

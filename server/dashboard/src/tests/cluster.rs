@@ -49,11 +49,11 @@ async fn cluster_page_shows_the_observed_cluster_state_with_html_escaped() {
     let fleet = pages.get("/").await.2;
     assert!(fleet.contains(r#"<a href="/cluster/prod">prod</a>"#) && fleet.contains("DNSReady=False"), "{fleet}");
     let (status, _, text) = pages.get("/cluster/prod").await;
-    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 18, "{text}");
+    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 19, "{text}");
     for part in ["&lt;b&gt;none", "kube-dns", "v1.36.7", "no answer", "unhealthy", "3.6.5", "etcd/ca.crt", "2.00 KiB"] {
         assert!(text.contains(part), "{part}: {text}");
     }
-    let (open, _) = text.split_once("17 of 18 conditions are healthy").unwrap();
+    let (open, _) = text.split_once("18 of 19 conditions are healthy").unwrap();
     assert_eq!(open.matches(r#"id="condition-"#).count(), 1, "{open}");
     assert_eq!(open.split("<details").next().unwrap().matches(">Copy<").count(), 1, "{open}");
     assert_eq!(pages.get("/cluster/other").await.0, 404);

@@ -216,11 +216,12 @@ fn cluster_dns_finding(spec: &ClusterSpec, servers: &[&str]) -> Option<(Severity
     // A node-local DNS cache uses a link-local address.
     let is_cache = |address: &IpAddr| matches!(address, IpAddr::V4(address) if address.is_link_local());
     let server = servers.first().filter(|_| !servers.iter().any(|it| *it == kubeadms || is_cache(it)))?;
-    let section = if services.iter().any(|it| it.contains(server)) {
-        "is a different Service address"
-    } else {
-        "is not a Service address"
-    };
+    let is_service = services.iter().any(|it| it.contains(server));
+    // A site's own DNS, such as Kubespray's, may have any Service address.
+    if is_service && spec.kubeadm.cluster["dns"]["disabled"] == true {
+        return None;
+    }
+    let section = if is_service { "is a different Service address" } else { "is not a Service address" };
     let problem = format!("{server} {section}: the cluster's DNS is {kubeadms}, in the service subnet {first}");
     Some((Severity::Warning, format!("{problem}; leave this out, and kubeadm sets it")))
 }

@@ -202,6 +202,7 @@ fn consistent_settings_produce_no_warnings() {
         manager("10.244.0.0/24", "", "allocate-node-cidrs: false, node-cidr-mask-size-ipv6: 64"),
         format!("kubeadm: {{ cluster: {{ apiServer: {{ {audit} }} }} }}"),
         kubelet("clusterDNS: [169.254.20.10], cpuManagerPolicy: static, kubeReserved: { cpu: 500m }"),
+        "kubeadm: { cluster: { dns: { disabled: true } }, kubelet: { clusterDNS: [10.96.0.3] } }".to_owned(),
         flags("apiServer", "cloud-provider: external") + ", kubernetes: { version: v1.32.0 }",
     ] {
         assert_eq!(warnings(&spec(&yaml)), [], "{yaml}");

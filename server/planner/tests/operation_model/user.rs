@@ -190,8 +190,6 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
     let others = [
         vec![Op::Upgrade(Normal)],
         vec![Op::CloseWindow, Op::Upgrade(Now)],
-        vec![Op::Convert],
-        vec![Op::Inject(control_plane, Fault::FailingJob), Op::Convert],
         vec![Op::RelaxLimits, Op::Inject(worker, Fault::FailingJob), Op::Apply(Edit::Kubelet)],
         vec![Op::Apply(Edit::Kubelet)],
         vec![Op::Apply(Edit::Host)],
@@ -234,7 +232,13 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
     let of_nodes =
         [control_plane, worker].into_iter().flat_map(|at| of_node(at).into_iter().chain(power_operations(at)));
     let held_back = gated_operations(worker).into_iter().chain(ordered_upgrades()).chain(failed_trial_starts());
-    of_nodes.chain(others).chain(failures_and_repairs(worker)).chain(rotations()).chain(held_back).collect()
+    let of_cluster = rotations().into_iter().chain(conversions(control_plane));
+    of_nodes.chain(others).chain(failures_and_repairs(worker)).chain(of_cluster).chain(held_back).collect()
+}
+
+/// Returns a conversion, and one that fails on machine `at`.
+fn conversions(at: usize) -> [Vec<Op>; 2] {
+    [vec![Op::Convert], vec![Op::Inject(at, Fault::FailingJob), Op::Convert]]
 }
 
 /// Returns the operations that use the BMC of machine `at`.

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, mem};
 
 use muster_kubeadm::conversion::{self, Converted, Options, ReportedNode};
-use muster_model::conversion::LayoutChange;
+use muster_model::{
+    ClusterSpec,
+    conversion::{LayoutChange, PKI_DIRECTORY},
+};
 use muster_proto::{
     admin::v1::{ConversionPlan, ConvertClusterRequest, Problem, problem::Kind},
     fix,
@@ -170,6 +173,7 @@ async fn plan_new(
     };
     let mut notes = vec![KUBESPRAY_NOTE.to_owned()];
     notes.extend((!local_addresses.is_empty()).then(|| PROXY_NOTE.to_owned()));
+    notes.extend(undelivered_files(spec));
     notes.extend(
         (!conversion.workers_only.is_empty())
             .then(|| format!("afterwards, still only workers can be added: {}", conversion.workers_only)),
@@ -181,6 +185,16 @@ async fn plan_new(
     let mut plan = Box::pin(inspect_and_plan(server, preview, &command.rollout, &[])).await;
     plan.warnings.extend(omissions.iter().map(|what| Problem::of(Kind::SettingOverridden, what.as_str())));
     Ok(Planned { command: Some(command), plan, changes: cluster.spec.changes(spec), notes })
+}
+
+/// Returns a note if the components read files that a new control plane would not get.
+fn undelivered_files(spec: &ClusterSpec) -> Option<String> {
+    let is_ca_file = |path: &str| [file::CA_CRT, file::CA_KEY].iter().any(|it| path == format!("{PKI_DIRECTORY}/{it}"));
+    let mut paths = muster_kubeadm::host_files(&spec.kubeadm);
+    paths.retain(|path| !is_ca_file(path) && spec.files.iter().all(|file| file.path != *path));
+    (!paths.is_empty()).then(|| {
+        format!("a new control plane needs {}: afterwards, add each to `files` in the cluster file", paths.join(", "))
+    })
 }
 
 /// Derives what `cluster` is converted to. Returns `None` if nothing is left to convert.

@@ -64,6 +64,8 @@ pub(super) fn check(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
     if inputs.cluster.configuration.conversion.is_none() {
         return;
     }
+    // The conversion is the fix for this check.
+    plan.warnings.retain(|warning| warning.check.as_deref() != Some("KubeletOverridden"));
     let named = |is_listed: fn(&Node) -> bool| {
         format_names(inputs.nodes.iter().filter(|node| is_listed(node)).map(|node| node.label()))
     };

@@ -95,7 +95,11 @@ impl State {
         let settings = &cluster.configuration.published.settings;
         let mut declared = settings.pools.get(&node.placement()?.pool).into_iter().chain([&settings.kubelet]);
         let seen = declared.find_map(|fields| kubelet_overrides::conflicts(overrides, &Value::Null, fields))?;
-        Some(Finding::warning("KubeletOverridden", &seen, kubelet_overrides::FIX))
+        let fix = match node.preflight.as_ref()?.layout.kubelet {
+            Some(_) => format!("run `muster cluster convert {}` (docs/provisioning/kubespray.md)", cluster.spec.name),
+            None => kubelet_overrides::FIX.to_owned(),
+        };
+        Some(Finding::warning("KubeletOverridden", &seen, &fix))
     }
 
     /// Returns a finding if a kubelet is newer than every API server, which Kubernetes' version skew

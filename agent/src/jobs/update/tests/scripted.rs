@@ -624,6 +624,10 @@ impl Host for Scripted {
         let is_loaded = |word: &String| world.deaf != Some(Deaf::Manifests) || !word.starts_with("--");
         Some(Zeroizing::new(words.filter(is_loaded).collect()))
     }
+    fn command_line(&self, program: &str) -> Option<String> {
+        let pid = self.process_id(program)?;
+        Some(self.world().kubespray_process(pid, "cmdline")?.join(" "))
+    }
     fn process_id(&self, program: &str) -> Option<i32> {
         let world = self.world();
         (program == "kubelet" && world.kubelet.is_some()).then_some(world.kubelet_starts)
