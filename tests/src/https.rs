@@ -29,11 +29,11 @@ impl WebCa {
     /// # Errors
     /// Returns any error from rcgen.
     pub fn new() -> Result<Self> {
-        let mut params = CertificateParams::default();
-        // OpenSSL takes a certificate for self-signed if its subject is that of its issuer.
-        params.distinguished_name.push(DnType::CommonName, "Web CA");
+        let (mut params, key) = (CertificateParams::default(), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?);
+        // OpenSSL finds an issuer by its name, which must differ from those of the leaves and of other CAs.
+        params.distinguished_name.push(DnType::CommonName, hex::encode(&key.public_key_raw()[..16]));
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        Ok(Self { params, key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)? })
+        Ok(Self { params, key })
     }
 
     /// Returns the CA certificate in PEM format.

@@ -51,6 +51,8 @@ fn conversion_stops_at_a_failed_member_and_continues_after_a_cancellation() -> R
     let refused =
         apply(&fleet, &file.replace("role: worker", "role: worker\n      kubelet: { maxPods: 9 }"), &["--yes"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("muster cluster convert prod"), "{refused:?}");
+    let refused = fleet.muster(&[&convert[..], &["--endpoint", "other.example:6443"]].concat())?;
+    ensure!(refused.code != 0 && refused.stderr.contains("the unfinished conversion has the endpoint"), "{refused:?}");
     fleet.run_ok(&["cluster", "resume", "prod"])?;
     fleet.run_ok(&convert)?;
 

@@ -118,6 +118,7 @@ async fn run(
     let was_converting = cluster.maintenance.rollout.as_ref().is_some_and(|last| last.is_conversion);
     let is_unfinished = configuration.conversion.is_some() || (was_converting && !configuration.pending.is_empty());
     let planned = if is_unfinished {
+        check_same_endpoint(&cluster, body)?;
         let notes = vec!["this continues the unfinished rollout with the settings that it began with".to_owned()];
         let plan = Box::pin(inspect_and_plan(server, cluster.clone(), &rollout, &[])).await;
         Planned { notes, ..Planned::without_command(plan) }
@@ -141,6 +142,20 @@ async fn run(
     }
     let operations = operations::api::requested(server, &request);
     Ok(ConversionPlan { rollout: Some(render(plan, &rollout)), changes, notes, digest, operations })
+}
+
+/// Fails if `body` names another endpoint than the one with which the cluster's unfinished conversion began.
+fn check_same_endpoint(cluster: &Cluster, body: &ConvertClusterRequest) -> Result<(), OperationError> {
+    let settings = &cluster.configuration.desired().settings;
+    let differs = |given: &str, stored: &str| !given.is_empty() && given != stored;
+    if differs(&body.endpoint, &settings.endpoint) || differs(&body.virtual_ip, &settings.virtual_ip) {
+        return Err(OperationError::FailedPrecondition(format!(
+            "the unfinished conversion has the endpoint {}: continue it without --endpoint and --virtual-ip, and then \
+             change the endpoint in the cluster file",
+            settings.endpoint
+        )));
+    }
+    Ok(())
 }
 
 /// Plans a conversion from what the nodes of `cluster` report now.

@@ -159,6 +159,6 @@ impl Snapshots {
 pub enum Pin {
     /// A user has pinned it.
     User,
-    /// It was taken before the cluster's last Kubernetes upgrade.
+    /// It was taken before the cluster's last Kubernetes upgrade or conversion.
     Upgrade,
 }

@@ -96,6 +96,7 @@ impl State {
         let mut declared = settings.pools.get(&node.placement()?.pool).into_iter().chain([&settings.kubelet]);
         let seen = declared.find_map(|fields| kubelet_overrides::conflicts(overrides, &Value::Null, fields))?;
         let fix = match node.preflight.as_ref()?.layout.kubelet {
+            Some(_) if cluster.configuration.conversion.is_some() => return None,
             Some(_) => format!("run `muster cluster convert {}` (docs/provisioning/kubespray.md)", cluster.spec.name),
             None => kubelet_overrides::FIX.to_owned(),
         };

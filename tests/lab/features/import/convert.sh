@@ -1,5 +1,5 @@
 #!/bin/bash
-# convert.sh [SECTION…] | --power-cuts: converts a 1.33.4 cluster with Kubespray's layout, by the commands of its guide. Requires root.
+# convert.sh [power-cuts] [SECTION…]: converts a 1.33.4 cluster with Kubespray's layout, by the commands of its guide. Requires root.
 #
 # No workload may restart, and the API must never be away for 5 s through the worker's local proxy. The sections then manage the cluster:
 #
@@ -7,10 +7,12 @@
 #   upgrade      The nodes are upgraded to 1.34.3 from plain binaries.
 #   restore      A snapshot from before the conversion is refused, and a later one is restored.
 #
-# With --power-cuts, each control plane loses power at another point of its etcd's replacement, and no section runs.
+# With `power-cuts`, each control plane loses power at another point of its etcd's replacement, and only the named sections run.
 set -euo pipefail
 SECTIONS=(replacement upgrade restore) TO=1.34.3 POWER_CUTS=''
-if [ "$*" = --power-cuts ]; then POWER_CUTS=1; shift; fi
+# shellcheck disable=SC2034 # for tests/run
+VARIANTS=(power-cuts)
+if [ "${1:-}" = power-cuts ]; then POWER_CUTS=1; shift; fi
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/../../sections.sh"
 K8S_LAB=$(dirname "$0")/../../../../target/lab/1.33.4
@@ -33,7 +35,7 @@ RELEASE_URL=''
 # Runs the commands below a heading of the guide, with the lab's names.
 follow_guide() { # HEADING
   commands_in $GUIDE "$1" | sed -E "s/\bnode([1-4])\b/n\1/g; s/\bold\b/lab/g; s/192\.0\.2\.10\b/$VIRTUAL_IP/
-    s|https://dl\.k8s\.io[^']*|${BINARIES_URL:-}|; /cluster (apply|convert|upgrade)/{/--dry-run/!s/\$/ --yes/}" | type_on s1
+    s/--to v[0-9.]+/--to v$TO/; s|https://dl\.k8s\.io[^']*|${BINARIES_URL:-}|; /cluster (apply|convert|upgrade)/{/--dry-run/!s/\$/ --yes/}" | type_on s1
 }
 # Prints the identity of each Pod and container, except for the static Pods and kube-proxy, which a conversion restarts.
 workloads() {
@@ -110,6 +112,7 @@ convert() {
 
 check_converted() {
   local name endpoint=$VIRTUAL_IP:6443
+  check "the conversion's snapshot is pinned" "$(count pinned muster cluster snapshot list lab)" 1
   check "etcd has the same three voters" "$(member_ids)" "$MEMBERS"
   check "the kubelets have the same settings" "$(diff <(echo "$SETTINGS") <(kubelet_settings))" ""
   for name in "${PLANES[@]}"; do
@@ -183,6 +186,6 @@ EARLY_SNAPSHOT=$(take_snapshot)
 section "conversion"
 if [ -n "$POWER_CUTS" ]; then convert_with_power_cuts; else convert; fi
 check_converted
-[ -z "$POWER_CUTS" ] || exit 0
+[ -z "$POWER_CUTS" ] || [ $# -gt 0 ] || exit 0
 if is_selected upgrade; then "$HERE/prepare.sh" "$TO"; serve_binaries "$TO"; fi
 run_sections

@@ -231,7 +231,8 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     let (verdict, snapshot) =
         (cluster.etcd_verdict(), state.newest_snapshot(cluster).map(|it| (it.number, it.taken_ms)));
     let (switch, pass) = (describe_endpoint_switch(cluster), cluster.rotation_pass());
-    let converted = describe_conversion_stage(cluster, stage);
+    let (converted, is_conversion) =
+        (describe_conversion_stage(cluster, stage), cluster.rolling_conversion().is_some());
     let reports = state.control_planes(id).filter_map(|node| node.preflight.as_ref());
     let newest = reports.filter_map(|report| VersionNumbers::of(&report.api_server_version)).max();
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
@@ -289,7 +290,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     if let Some((cluster, number)) = state.clusters.get_mut(id).zip(generation).filter(|_| stage > Stage::Prepare) {
         cluster.configuration.generation_mut(number).into_iter().for_each(|generation| generation.started = true);
     }
-    if begins_upgrade {
+    if begins_upgrade || (is_conversion && stage == Stage::Etcd && snapshot.is_some()) {
         state.pin_before_upgrade(id, snapshot.map(|(number, _)| number));
     }
     state.begin_stage_timing(id, stage);
