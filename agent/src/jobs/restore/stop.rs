@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::{EtcdDirectories, ROOT, discard_other_restores, run};
 use crate::host::content::read_text;
 use crate::host::manifests::kubeadm_manifests;
-use crate::host::static_pods::{API, ETCD, PODS, Pod};
+use crate::host::static_pods::{API, ETCD, PODS, Pod, SCHEDULER};
 use crate::host::{EntryKind, Host, relocate};
 use crate::jobs::configuration::{self, manifest};
 use crate::jobs::kubeadm::Kubeadm;
@@ -109,7 +109,12 @@ impl Kubeadm {
         if let Some(wal) = own.and_then(|own| own.wal) {
             move_aside(host, &replaced, &list(host, &wal, |name| name != "lost+found").map_err(write_failure(&wal))?)?;
         }
-        move_aside(host, &replaced, &node_files(host).map_err(write_failure("/etc/kubernetes"))?)?;
+        // The restored configuration may be from before Muster delivered this file, and rely on the machine's own.
+        let scheduler = moved(SCHEDULER);
+        let kept = manifest::flag(&scheduler, "config").and_then(|path| manifest::path_on_host(&scheduler, path));
+        let mut files = node_files(host).map_err(write_failure("/etc/kubernetes"))?;
+        files.retain(|path| Some(path) != kept.as_ref());
+        move_aside(host, &replaced, &files)?;
         match self.traces().join(", ") {
             left if left.is_empty() => Ok(()),
             left => Err(failed(Cause::Leftovers, format!("files remain after the control plane stopped: {left}"))),

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use muster_model::configuration::APPLIED_PATH;
 
 use super::*;
-use crate::host::static_pods::{API, ETCD};
+use crate::host::static_pods::{API, ETCD, SCHEDULER};
 use crate::jobs::configuration;
 use crate::jobs::kubeadm::change_detection::KUBELET_CONFIG;
 use scripted::{CA, DATA, Snapshot, TestHost, mk_ca, mk_job, mk_reporter};
@@ -104,6 +104,25 @@ async fn stopped_control_plane_is_moved_aside_and_leaves_a_clean_machine() {
         }
         assert!(USER_FILES.iter().all(|path| host.exists(path)) && !host.exists(APPLIED_PATH));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopped_control_plane_keeps_the_delivered_configuration_of_its_scheduler() {
+    let (host, kept, other) = (old_member(), "/etc/kubernetes/scheduler.yaml", "/etc/kubernetes/encryption.yaml");
+    let container = serde_json::json!({
+        "name": SCHEDULER.name,
+        "command": [SCHEDULER.name, format!("--config={kept}")],
+        "volumeMounts": [{ "name": "config", "mountPath": kept }],
+    });
+    let volume = serde_json::json!({ "name": "config", "hostPath": { "path": kept } });
+    let pod = serde_json::json!({ "spec": { "containers": [container], "volumes": [volume] } });
+    host.put(&SCHEDULER.manifest(), &pod.to_string());
+    host.put(kept, "profiles");
+    let mut applied = muster_model::configuration::NodeConfiguration::default();
+    applied.control_plane.files = vec![kept.to_owned(), other.to_owned()];
+    host.put(APPLIED_PATH, &serde_json::to_string(&applied).unwrap());
+    stop(&host).await.unwrap();
+    assert!(host.exists(kept) && !host.exists(other));
 }
 
 #[tokio::test(start_paused = true)]
