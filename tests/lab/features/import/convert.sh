@@ -112,7 +112,7 @@ convert() {
 
 check_converted() {
   local name endpoint=$VIRTUAL_IP:6443
-  check "the conversion's snapshot is pinned" "$(count pinned muster cluster snapshot list lab)" 1
+  check "the conversion's snapshot is pinned" "$(count 'pinned .upgrade' muster cluster snapshot list lab)" 1
   check "etcd has the same three voters" "$(member_ids)" "$MEMBERS"
   check "the kubelets have the same settings" "$(diff <(echo "$SETTINGS") <(kubelet_settings))" ""
   for name in "${PLANES[@]}"; do
@@ -183,6 +183,7 @@ DNS=$(dns_deployment) MEMBERS=$(member_ids) SETTINGS=$(kubelet_settings)
 section "import and adoption"
 adopt
 EARLY_SNAPSHOT=$(take_snapshot)
+muster cluster snapshot pin lab "$EARLY_SNAPSHOT"
 section "conversion"
 if [ -n "$POWER_CUTS" ]; then convert_with_power_cuts; else convert; fi
 check_converted
