@@ -54,7 +54,7 @@ pub(crate) fn condition(state: &State, cluster: &Cluster, now_ms: u64) -> Option
     let last = cluster.snapshots.last_drill.as_ref();
     let overdue_ms = cluster.drill_due_ms().map(|due_ms| due_ms.saturating_add(OVERDUE_MS)).filter(|it| now_ms >= *it);
     let Some(since_ms) = overdue_ms.filter(|_| last.is_none_or(|drill| drill.has_passed)) else {
-        return last.map(of_result);
+        return last.map(|drill| of_result(cluster, drill));
     };
     let since = last.map_or_else(|| "yet".to_owned(), |drill| format!("since {}", date(drill.ended_ms)));
     let why = state.why_drill_was_skipped(cluster).map(|why| format!("; the last one was {why}")).unwrap_or_default();
@@ -62,9 +62,12 @@ pub(crate) fn condition(state: &State, cluster: &Cluster, now_ms: u64) -> Option
     Some(Condition { since_ms, ..Condition::new(Unknown, "Overdue", message) })
 }
 
-fn of_result(drill: &Drill) -> Condition {
+fn of_result(cluster: &Cluster, drill: &Drill) -> Condition {
     let (found, unchecked) = findings(drill);
-    let (number, day) = (drill.snapshot, date(drill.ended_ms));
+    let (number, mut day) = (drill.snapshot, date(drill.ended_ms));
+    if drill.has_passed && cluster.spec.has_external_etcd() {
+        day += " (etcd is external, so restore it with etcdutl)";
+    }
     let condition = match (drill.has_passed, unchecked.is_empty()) {
         (false, _) => Condition::new(False, "Failed", format!("snapshot {number} failed its drill on {day}. {found}")),
         (true, true) => Condition::new(True, "Passed", format!("snapshot {number} passed on {day}")),

@@ -48,7 +48,10 @@ fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
     let in_progress = state.clusters.values().filter_map(|cluster| state.snapshot_in_progress(cluster, now_ms)).count();
     let mut due: Vec<&Cluster> = state.clusters.values().filter(|it| state.is_snapshot_due(it, now_ms)).collect();
     due.sort_by_key(|cluster| cluster.snapshots.requested_ms);
-    let able = due.into_iter().filter_map(|it| Some((it.id.clone(), state.snapshot_taker(it).ok()?.id.clone())));
+    let able = due.into_iter().filter_map(|cluster| {
+        let taker = state.snapshot_taker(cluster).ok()?;
+        (!state.snapshot_waits_for_copy(cluster, taker, now_ms)).then(|| (cluster.id.clone(), taker.id.clone()))
+    });
     able.take(MAX_CONCURRENT.saturating_sub(in_progress)).collect()
 }
 

@@ -92,10 +92,17 @@ impl State {
             && !cluster.maintenance.paused
             && NewWork::Download.may_start(cluster, None)
             && self.open_drill(cluster).is_none()
-            && self.newest_snapshot(cluster).is_some()
+            && self.newest_snapshot(cluster).is_some_and(|newest| cluster.why_outdated(newest).is_none())
             && self.snapshot_in_progress(cluster, now_ms).is_none()
             && !self.is_snapshot_due(cluster, now_ms.saturating_add(QUIET_MS))
             && self.copy_runner(cluster).is_some_and(|node| node.open_jobs().next().is_none())
+    }
+
+    /// Checks whether the cluster's scheduled snapshot waits, because its job would end the copy that `taker` runs.
+    /// It waits only until the last snapshot is 2 hours old, so that copies cannot prevent backups.
+    pub fn snapshot_waits_for_copy(&self, cluster: &Cluster, taker: &Node, now_ms: u64) -> bool {
+        let is_recent = |since_ms: u64| now_ms < since_ms.saturating_add(2 * HOUR_MS);
+        taker.copy_job().is_some() && self.snapshot_pending_since(cluster).is_some_and(is_recent)
     }
 
     /// Checks whether a job or an operation needs the cluster's snapshot `number` for a copy.

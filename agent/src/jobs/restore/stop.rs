@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::{EtcdDirectories, ROOT, discard_other_restores, run};
 use crate::host::content::read_text;
 use crate::host::manifests::kubeadm_manifests;
-use crate::host::static_pods::{API, ETCD, PODS, Pod, SCHEDULER};
+use crate::host::static_pods::{API, ETCD, PODS, Pod};
 use crate::host::{EntryKind, Host, relocate};
 use crate::jobs::configuration::{self, manifest};
 use crate::jobs::kubeadm::Kubeadm;
@@ -109,11 +109,10 @@ impl Kubeadm {
         if let Some(wal) = own.and_then(|own| own.wal) {
             move_aside(host, &replaced, &list(host, &wal, |name| name != "lost+found").map_err(write_failure(&wal))?)?;
         }
-        // The restored configuration may be from before Muster delivered this file, and rely on the machine's own.
-        let scheduler = moved(SCHEDULER);
-        let kept = manifest::flag(&scheduler, "config").and_then(|path| manifest::path_on_host(&scheduler, path));
+        let kept: Vec<String> = PODS.into_iter().flat_map(|pod| settings_files(&moved(pod))).collect();
+        let delivered = configuration::delivered_files(host);
         let mut files = node_files(host).map_err(write_failure("/etc/kubernetes"))?;
-        files.retain(|path| Some(path) != kept.as_ref());
+        files.retain(|path| !(delivered.contains(path) && kept.contains(path)));
         move_aside(host, &replaced, &files)?;
         match self.traces().join(", ") {
             left if left.is_empty() => Ok(()),
@@ -146,6 +145,13 @@ fn mark_stopped(host: &dyn Host, name: &str) -> Result<(), JobResult> {
 pub(super) fn list(host: &dyn Host, directory: &str, matches: impl Fn(&str) -> bool) -> io::Result<Vec<String>> {
     let entries = host.entries(directory)?.into_iter().filter(|entry| matches(&entry.name));
     Ok(entries.map(|entry| format!("{directory}/{}", entry.name)).collect())
+}
+
+/// Returns the host paths that the flags of `pod` name. A restored configuration may be from before Muster delivered
+/// such a file, and rely on the machine's own. Encryption keys are left out, because they must be the snapshot's.
+fn settings_files(pod: &serde_json::Value) -> Vec<String> {
+    let flags = manifest::flags(pod).into_iter().filter(|(name, _)| *name != "encryption-provider-config");
+    flags.filter_map(|(_, value)| manifest::path_on_host(pod, value)).collect()
 }
 
 /// Returns the existing files, other than static Pods, that kubeadm, the kubelet and Muster wrote

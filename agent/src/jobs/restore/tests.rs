@@ -107,22 +107,25 @@ async fn stopped_control_plane_is_moved_aside_and_leaves_a_clean_machine() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stopped_control_plane_keeps_the_delivered_configuration_of_its_scheduler() {
-    let (host, kept, other) = (old_member(), "/etc/kubernetes/scheduler.yaml", "/etc/kubernetes/encryption.yaml");
-    let container = serde_json::json!({
-        "name": SCHEDULER.name,
-        "command": [SCHEDULER.name, format!("--config={kept}")],
-        "volumeMounts": [{ "name": "config", "mountPath": kept }],
-    });
-    let volume = serde_json::json!({ "name": "config", "hostPath": { "path": kept } });
-    let pod = serde_json::json!({ "spec": { "containers": [container], "volumes": [volume] } });
-    host.put(&SCHEDULER.manifest(), &pod.to_string());
-    host.put(kept, "profiles");
+async fn stopped_control_plane_keeps_the_delivered_files_that_its_flags_name_except_encryption_keys() {
+    let host = old_member();
+    let paths = ["scheduler", "audit", "encryption", "unused"].map(|name| format!("/etc/kubernetes/{name}.yaml"));
+    let [scheduler, audit, keys, _] = &paths;
+    let api_flags = vec![format!("--audit-policy-file={audit}"), format!("--encryption-provider-config={keys}")];
+    for (pod, flags) in [(SCHEDULER, vec![format!("--config={scheduler}")]), (API, api_flags)] {
+        let mounts = serde_json::json!([{ "name": "all", "mountPath": "/etc/kubernetes" }]);
+        let manifest = serde_json::json!({ "spec": {
+            "containers": [{ "name": pod.name, "args": flags, "volumeMounts": mounts }],
+            "volumes": [{ "name": "all", "hostPath": { "path": "/etc/kubernetes" } }],
+        } });
+        host.put(&pod.manifest(), &manifest.to_string());
+    }
+    paths.iter().for_each(|path| host.put(path, "delivered"));
     let mut applied = muster_model::configuration::NodeConfiguration::default();
-    applied.control_plane.files = vec![kept.to_owned(), other.to_owned()];
+    applied.control_plane.files = paths.to_vec();
     host.put(APPLIED_PATH, &serde_json::to_string(&applied).unwrap());
     stop(&host).await.unwrap();
-    assert!(host.exists(kept) && !host.exists(other));
+    assert_eq!(paths.map(|path| host.exists(&path)), [true, true, false, false]);
 }
 
 #[tokio::test(start_paused = true)]

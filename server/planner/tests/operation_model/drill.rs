@@ -100,3 +100,29 @@ fn open_snapshot_ends_a_drill_on_its_node_and_is_neither_shared_nor_a_result() {
     assert!(matches!(last.unwrap().outcome, Some(Outcome::Succeeded(_))), "{}", model.describe());
     assert_eq!(model.has_passed_drill(), None);
 }
+
+#[test]
+fn scheduled_snapshot_waits_for_a_copy_only_until_the_last_one_is_two_hours_old() {
+    let mut model = Model::after(&[Op::Snapshot, Op::Settle]);
+    let node = model.run_to_copy().node;
+    let (state, cluster) = (&model.world.state, model.cluster());
+    let taken_ms = state.snapshot_pending_since(cluster).unwrap();
+    let waits = |minutes: u64| {
+        let at_ms = taken_ms + minutes * 60_000;
+        Vec::from_iter(
+            state.nodes.values().filter(|it| state.snapshot_waits_for_copy(cluster, it, at_ms)).map(|it| &it.id),
+        )
+    };
+    assert_eq!(waits(119), [&node]);
+    assert!(waits(120).is_empty());
+}
+
+#[test]
+fn no_drill_vouches_for_a_snapshot_from_before_a_conversion() {
+    let mut model = Model::after(&[Op::Snapshot, Op::Settle, Op::Drill, Op::Settle]);
+    let snapshot = model.cluster().snapshots.last_drill.as_ref().unwrap().snapshot;
+    model.run_ops(&[Op::Convert, Op::Settle]);
+    assert_eq!(model.has_passed_drill(), None);
+    model.request(StartDrill { cluster: model.world.cluster.clone(), snapshot }, |_| ());
+    assert!(model.last_refusal.contains("before the cluster's conversion"), "{}", model.last_refusal);
+}

@@ -125,6 +125,8 @@ impl State {
         }
         if conversion.layout.etcd.is_some() || cluster.configuration.converted_ms == 0 {
             cluster.configuration.converted_ms = now_ms;
+            // Its snapshot can no longer be restored.
+            cluster.snapshots.last_drill = None;
         }
         let text = msg::cluster_converted(&cluster.spec.name);
         self.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);

@@ -127,6 +127,16 @@ impl Cluster {
     pub fn snapshot_generation(&self, snapshot: &Snapshot) -> Option<&Generation> {
         self.snapshots.generations.iter().find(|generation| generation.number == snapshot.generation)
     }
+
+    /// Returns why the nodes would no longer fit the ConfigMaps in `snapshot`, so that it cannot be restored.
+    pub fn why_outdated(&self, snapshot: &Snapshot) -> Option<Message> {
+        if snapshot.taken_ms < self.configuration.converted_ms {
+            return Some(crate::message::msg::snapshot_precedes_conversion(&snapshot.number));
+        }
+        let endpoint = &self.snapshot_generation(snapshot)?.settings.endpoint;
+        (*endpoint != self.configuration.published.settings.endpoint)
+            .then(|| crate::message::msg::snapshot_has_other_endpoint(&snapshot.number, endpoint))
+    }
 }
 
 impl Snapshots {

@@ -163,15 +163,7 @@ impl RestoreCluster {
         if !is_plausible(cluster, snapshot) {
             return Err(Refusal::Etcd(msg::implausible_revision(&self.snapshot, &snapshot.content.revision)));
         }
-        if snapshot.taken_ms < cluster.configuration.converted_ms {
-            return Err(Refusal::Etcd(msg::snapshot_precedes_conversion(&self.snapshot)));
-        }
-        // The workers and the snapshot's ConfigMaps would name different endpoints.
-        let endpoint = cluster.snapshot_generation(snapshot).map(|generation| &generation.settings.endpoint);
-        if let Some(endpoint) = endpoint.filter(|it| **it != cluster.configuration.published.settings.endpoint) {
-            return Err(Refusal::Etcd(msg::snapshot_has_other_endpoint(&self.snapshot, endpoint)));
-        }
-        Ok(snapshot)
+        cluster.why_outdated(snapshot).map_or(Ok(snapshot), |why| Err(Refusal::Etcd(why)))
     }
 
     /// Checks that exactly the unreachable control planes are confirmed to be powered off, and that

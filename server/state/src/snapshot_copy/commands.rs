@@ -116,6 +116,10 @@ impl State {
             _ => (cluster.snapshots.kept.iter().find(|it| it.number == number))
                 .ok_or_else(|| Refusal::not_found("snapshot", number))?,
         };
+        // It would pass for a snapshot that no restore accepts.
+        if let Some(why) = cluster.why_outdated(snapshot).filter(|_| copy.purpose == CopyPurpose::Drill) {
+            return Err(Refusal::Etcd(why));
+        }
         let copy = CopyJob { snapshot: snapshot.number, bytes: snapshot.content.bytes, ..copy };
         let open = self.open_operations(id).find(|it| it.kind == kind);
         if let Some((open, other)) = open.and_then(|it| Some((it, it.copy()?.snapshot))) {

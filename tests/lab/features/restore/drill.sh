@@ -157,19 +157,15 @@ test_power-cut() {
 
 test_large() {
   local since start
-  # 11,000 ConfigMaps of 100 kB, written to etcd as JSON, which is much faster than through the API server.
-  node exec n1 sh -c 'head -c 75000 /dev/urandom | base64 -w 0 >/root/data'
+  # 2,200 ConfigMaps of 500 kB, written to etcd as JSON, which is much faster than through the API server.
   kubectl create namespace large
   node exec n1 bash -e <<'END'
-data=$(</root/data) pki=/etc/kubernetes/pki/etcd
-for batch in $(seq 1100); do
-  { echo
-    for name in "c$batch-"{0..9}; do
-      printf 'put /registry/configmaps/large/%s "{\\"apiVersion\\":\\"v1\\",\\"kind\\":\\"ConfigMap\\",\\"metadata\\":{\\"namespace\\":\\"large\\",\\"name\\":\\"%s\\"},\\"data\\":{\\"a\\":\\"%s\\"}}"\n' "$name" "$name" "$data"
-    done
-    printf '\n\n'
-  } | etcdctl --endpoints https://127.0.0.1:2379 --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key \
-    --command-timeout 60s txn >/dev/null
+head -c 375000 /dev/urandom | base64 -w 0 >/root/data
+pki=/etc/kubernetes/pki/etcd
+for name in c{1..2200}; do
+  { printf '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"namespace":"large","name":"%s"},"data":{"a":"' $name; cat /root/data; printf '"}}'; } |
+    etcdctl --endpoints https://127.0.0.1:2379 --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key \
+      --command-timeout 60s put /registry/configmaps/large/$name >/dev/null
 done
 END
   muster cluster snapshot take lab --timeout 15m
