@@ -210,6 +210,7 @@ async fn on_fleet(
         reason: "the demo has ended".into(),
         force: true,
         cluster: cluster.clone(),
+        dry_run: false,
     };
     let deleted = session.call(async |client| client.clusters().delete_cluster(delete.clone()).await).await;
     outcome.and(

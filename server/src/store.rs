@@ -18,7 +18,7 @@ pub(crate) use cluster_queue::{ClusterQueue, DueClusters};
 pub(crate) use full_scans::{FullScans, full_scan_interval};
 pub use journal::{Journal, Revision};
 use keyed_watch::{KeyedWatch, KeyedWatches};
-use muster_state::{Change, ClusterId, CommandEnvelope, NodeId, Refusal, Reply, Request, State, TypedCommand};
+use muster_state::{Change, ClusterId, CommandEnvelope, NodeId, Refusal, Reply, Request, Stamp, State, TypedCommand};
 use quorum_contact::Confirmed;
 use tokio::sync::watch;
 use tracing::Instrument as _;
@@ -121,6 +121,17 @@ impl StateStore {
     /// not applied again.
     pub async fn propose_for<V: TypedCommand>(&self, request: Request, command: V) -> Result<V::Reply, ProposeError> {
         self.execute(Some(request), command).await
+    }
+
+    /// Applies a client's command to a copy of this server's state, and returns that copy. Proposes nothing.
+    ///
+    /// # Errors
+    /// Returns the refusal that a proposal would get.
+    pub fn dry_run<V: TypedCommand>(&self, request: Request, command: V) -> Result<Box<State>, ProposeError> {
+        let stamp = Stamp { now_ms: self.now_ms() };
+        let mut copy = self.read(|state| Box::new(state.clone()));
+        State::apply(&mut copy, stamp, CommandEnvelope { request: Some(request), command: command.into() }).reply?;
+        Ok(copy)
     }
 
     /// Runs `work` once for each Raft term in which this server is the leader, passing it a handle

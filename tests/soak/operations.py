@@ -138,15 +138,35 @@ def drain(world, step):
         pods = Api(world.lab).get(f"/api/v1/namespaces/{NAMESPACE}/pods?fieldSelector=spec.nodeName%3D{name}")["items"]
         return all(pod["metadata"]["labels"]["app"] in ("probe", "new") for pod in pods)
 
-    def was_uncordoned(name):
-        return any(it.end > began and {"uncordon", name} <= set(it.text.replace(":", "").split()) for it in world.spans)
-
     began = time.time()
     world.drained.update(step.targets)
     # A drained node keeps its place in the pool's budget, so a drain of several waits for the user.
     if world.command("node", "drain", *step.targets, "--yes", limit=step.kill_after or step.seconds).code == 0:
-        verify_real(world, step, "its Pods are gone", is_empty, [it for it in step.targets if not was_uncordoned(it)])
+        verify_real(world, step, "its Pods are gone", is_empty, [it for it in step.targets if not was_uncordoned(world, it, began)])
         hold(world, step)
+    uncordon(world, step)
+
+
+@action(targets=one_worker, kinds=["drain", "uncordon"])
+def cordon(world, step):
+    def was_cordoned(name):
+        if name not in (nodes := Api(world.lab).nodes()):
+            raise Unknown("it has no Node")
+        return kubernetes.is_cordoned(nodes[name]) or was_uncordoned(world, name, began)
+
+    began = time.time()
+    world.drained.update(step.targets)
+    if world.command("node", "cordon", *step.targets, limit=step.kill_after or step.seconds).code == 0:
+        verify_real(world, step, "it is cordoned", was_cordoned)
+        hold(world, step)
+    uncordon(world, step)
+
+
+def was_uncordoned(world, name, since):
+    return any(it.end > since and {"uncordon", name} <= set(it.text.replace(":", "").split()) for it in world.spans)
+
+
+def uncordon(world, step):
     asked = time.time()
     if succeeds(world, step, "node", "uncordon", *step.targets):
         time.sleep(2)

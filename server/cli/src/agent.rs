@@ -14,10 +14,10 @@ use muster_proto::admin::v1::{
 
 use crate::artifact::{self, ArtifactFiles, Local};
 use crate::client::{Session, request_id};
-use crate::console::{Console, plain};
+use crate::console::{Console, Items, plain};
 use crate::exit::{Exit, Failure};
 use crate::maintenance::output::node_names;
-use crate::{maintenance, operation};
+use crate::{maintenance, operation, show};
 
 /// Subcommands of `muster agent`.
 #[derive(Debug, Subcommand)]
@@ -44,6 +44,9 @@ pub struct AgentUpgradeArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Print which agents would be upgraded and which cannot be, without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// One version of the agent.
@@ -136,7 +139,13 @@ pub(crate) async fn run(
     } else if targets.is_empty() || (!args.nodes.is_empty() && !groups.is_empty()) {
         return Err(Failure::new(Exit::Conflict, "no agent was upgraded").with_next("muster get nodes -o wide"));
     }
-    console.confirm(&format!("Install agent {version} on {}?", node_names(targets.iter().copied())), args.yes)?;
+    let what = format!("Install agent {version} on {}", node_names(targets.iter().copied()));
+    if args.dry_run {
+        let names: Vec<String> = targets.iter().map(|node| plain(&show::node_name(node))).collect();
+        let list = Items { items: targets.as_slice() };
+        return console.print_dry_run("NodeList", &list, &names.join("\n"), &plain(&what)).map(|()| Exit::Done);
+    }
+    console.confirm(&format!("{what}?"), args.yes)?;
     for agent in release.agents.values() {
         // The earlier upload of this version may be one that the agents have refused.
         artifact::store(agent, true, session, console).await?;

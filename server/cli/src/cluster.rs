@@ -55,11 +55,15 @@ pub(super) async fn run(
         ClusterCommand::Export { name } => gitops::export(name.as_deref().or(chosen), session, console).await?,
         ClusterCommand::Credentials(args) => import::replace_credentials(&args, session, console).await?,
         ClusterCommand::Rbac { name, link } => rbac::run(&name, link.as_ref(), session, console).await?,
+        ClusterCommand::Renew { name, node, force, dry_run: true, .. } => {
+            Box::pin(certificate_renewal::dry_run(name.as_deref().or(chosen), node.as_deref(), force, session, console))
+                .await?
+        }
         ClusterCommand::Renew { name, node: Some(node), no_wait, .. } => {
             Box::pin(certificate_renewal::run_on_node(name.as_deref().or(chosen), &node, no_wait, session, console))
                 .await?
         }
-        ClusterCommand::Renew { name, node: None, force, no_wait } => {
+        ClusterCommand::Renew { name, node: None, force, no_wait, .. } => {
             certificate_renewal::run(name.as_deref().or(chosen), (force, no_wait), session, console).await?
         }
         ClusterCommand::RotateCa(args) => Box::pin(crate::ca_rotation::run(&args, chosen, session, console)).await?,

@@ -29,6 +29,11 @@ use crate::exit::{Exit, Failure, NOT_FOUND};
 /// The redraw interval of a spinner.
 const TICK: std::time::Duration = std::time::Duration::from_millis(120);
 
+/// The maximum width of a table on a terminal, in characters.
+const TABLE_WIDTH: usize = 100;
+/// The same for `-o wide`.
+const WIDE_TABLE_WIDTH: usize = 200;
+
 /// A command's standard streams and the user's output preferences.
 pub struct Console {
     out: Box<dyn Write>,
@@ -43,6 +48,8 @@ pub struct Console {
     /// The output format for data.
     pub(super) format: Format,
     colour: bool,
+    /// Whether tables are wrapped, which requires standard output to be a terminal.
+    wraps_tables: bool,
     quiet: bool,
     /// Whether `--verbose` is set.
     pub(super) verbose: bool,
@@ -64,6 +71,7 @@ impl Console {
             progress: std::io::stderr().is_terminal() && !globals.quiet,
             format: globals.output,
             colour: !globals.no_color && !environment.no_colour && std::io::stdout().is_terminal(),
+            wraps_tables: std::io::stdout().is_terminal(),
             quiet: globals.quiet,
             verbose: globals.verbose,
             clock: Timestamp::now,
@@ -82,6 +90,7 @@ impl Console {
             progress: false,
             format: self.format,
             colour: false,
+            wraps_tables: false,
             quiet: self.quiet,
             verbose: self.verbose,
             clock: self.clock,
@@ -101,6 +110,11 @@ impl Console {
     /// Checks whether coloured output is enabled.
     pub(super) fn has_colour(&self) -> bool {
         self.colour
+    }
+
+    /// Returns the width at which tables wrap. `None` in a pipe, where programs expect one line for each row.
+    pub(super) fn table_width(&self) -> Option<usize> {
+        self.wraps_tables.then_some(if self.format == Format::Wide { WIDE_TABLE_WIDTH } else { TABLE_WIDTH })
     }
 
     /// Checks whether `--quiet` is set.
@@ -155,7 +169,7 @@ impl Console {
     /// # Errors
     /// See [`Console::data`].
     pub(super) fn table(&mut self, table: &Table) -> Result<(), Failure> {
-        let text = table.render(self.colour);
+        let text = table.render_within(self.table_width(), self.colour);
         self.data(&text)
     }
 
@@ -164,7 +178,7 @@ impl Console {
     /// # Errors
     /// See [`Console::data`].
     pub(super) fn rows(&mut self, table: &Table) -> Result<(), Failure> {
-        let text = table.render_rows(self.colour);
+        let text = table.render_rows(self.table_width(), self.colour);
         self.data(&text)
     }
 
@@ -262,6 +276,23 @@ impl Console {
             "y" | "yes" => Ok(()),
             _ => Err(Failure::new(Exit::Failed, "not confirmed; nothing was changed")),
         }
+    }
+
+    /// Writes the result of a dry run like [`Console::print_result`]. `what` describes the change, and must
+    /// be escaped already.
+    ///
+    /// # Errors
+    /// See [`Console::data`].
+    pub(super) fn print_dry_run<T: serde::Serialize>(
+        &mut self,
+        kind: &'static str,
+        message: &T,
+        name: &str,
+        what: &str,
+    ) -> Result<(), Failure> {
+        self.print_result(kind, message, name, what)?;
+        self.info("Dry run: nothing was changed.");
+        Ok(())
     }
 
     /// Prompts for one line and returns it trimmed.
@@ -362,6 +393,20 @@ mod tests {
         console.next("muster status");
         assert_eq!(written.out(), "a line\n");
         assert_eq!(written.err(), "words\nNext: muster status\n");
+    }
+
+    #[test]
+    fn tables_wrap_only_on_a_terminal() {
+        let mut table = Table::new(["A", "B"]);
+        table.row(["a".to_owned(), "b".repeat(300)]);
+        for (format, wraps_tables, width) in
+            [(Format::Table, true, 100), (Format::Wide, true, 200), (Format::Table, false, 304)]
+        {
+            let (mut console, written) = mk_console(format);
+            console.wraps_tables = wraps_tables;
+            console.table(&table).unwrap();
+            assert_eq!(written.out().lines().map(str::len).max(), Some(width));
+        }
     }
 
     #[test]

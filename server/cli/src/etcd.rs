@@ -59,21 +59,21 @@ async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Co
         return Ok(());
     };
     let called = if member.name.is_empty() { "never started".to_owned() } else { member.name.clone() };
-    let question = format!(
-        "Permanently remove {} {} ({called}, {}) from the etcd of {of}? The member's copy of the data becomes \
-         unusable.",
-        member.role,
-        member.id,
-        member.peer_urls.join(", ")
-    );
-    console.confirm(&plain(&question), args.yes)?;
+    let urls = member.peer_urls.join(", ");
+    let what =
+        plain(&format!("Permanently remove {} {} ({called}, {urls}) from the etcd of {of}", member.role, member.id));
+    console.confirm(&format!("{what}? The member's copy of the data becomes unusable."), args.yes || args.dry_run)?;
     let request = RemoveEtcdMemberRequest {
         request_id: request_id(),
         cluster: cluster.id.clone(),
         member: member.id.clone(),
         reason: args.reason.clone().unwrap_or_default(),
+        dry_run: args.dry_run,
     };
     let after = session.call(async |client| client.clusters().remove_etcd_member(request.clone()).await).await?;
+    if args.dry_run {
+        return console.print_dry_run("Cluster", &after, &name(&member), &what);
+    }
     console.print_result("Cluster", &after, &name(&member), &format!("{} is being removed", name(&member)))?;
     console.next(&format!("muster etcd list {of} shows when it is gone"));
     Ok(())

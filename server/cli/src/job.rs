@@ -38,7 +38,7 @@ pub(crate) async fn submit(
     cluster: Option<&str>,
 ) -> Result<Job, Failure> {
     let node = session.node_to_change(node, cluster).await?.id;
-    let request = SubmitJobRequest { request_id: request_id(), node, kind: kind.to_string() };
+    let request = SubmitJobRequest { request_id: request_id(), node, kind: kind.to_string(), dry_run: false };
     session.call(async |client| client.jobs().submit_job(request.clone()).await).await
 }
 

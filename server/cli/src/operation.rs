@@ -5,7 +5,9 @@ mod progress;
 mod wait;
 
 use clap::Subcommand;
-use muster_proto::admin::v1::{GetOperationRequest, ListOperationsRequest, Operation, OperationRequest};
+use muster_proto::admin::v1::{
+    GetOperationRequest, ListOperationsRequest, Operation, OperationList, OperationRequest, Rollout,
+};
 
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
@@ -13,6 +15,9 @@ use crate::exit::Failure;
 use crate::show::listing::{Item as _, show};
 pub use output::{node_progress, progress_summary, requester, state};
 pub(crate) use wait::{finish, follow, require_success, watch};
+
+/// The types of the operations that are rollouts.
+pub(crate) const ROLLOUT_TYPES: &[&str] = &["upgrade", "configuration-change", "ca-rotation", "conversion"];
 
 /// Subcommands of `muster operation`.
 #[derive(Debug, Subcommand)]
@@ -54,7 +59,8 @@ pub(super) async fn run(
         OperationCommand::List => show(&list(cluster.unwrap_or_default(), session).await?, false, console),
         OperationCommand::Describe { operation } => {
             let operation = get(&operation, session).await?;
-            print(&operation, &output::fields(&operation).render(), console)?;
+            let text = Box::pin(render(&operation, session, console)).await?;
+            print(&operation, &text, console)?;
             console.next(&plain(&muster_proto::fix_sentence(&operation.stopped.unwrap_or_default().fix)));
             Ok(())
         }
@@ -105,4 +111,36 @@ pub(crate) async fn cancel(
 
 pub(crate) fn print(operation: &Operation, text: &str, console: &mut Console) -> Result<(), Failure> {
     console.print_result("Operation", operation, &plain(&operation.name()), text)
+}
+
+/// Describes the work `what`, followed by a line for each thing that its operations would wait for.
+pub(crate) fn describe_dry_run(what: &str, planned: &OperationList) -> String {
+    let waits = planned.items.iter().flat_map(|operation| &operation.waits).map(|wait| format!("  {}", plain(wait)));
+    [what.to_owned()].into_iter().chain(waits).collect::<Vec<_>>().join("\n")
+}
+
+/// Prints the result of a dry run of the work `what`, which must be escaped already.
+pub(crate) fn print_dry_run(what: &str, planned: &OperationList, console: &mut Console) -> Result<(), Failure> {
+    let targets = planned.items.iter().flat_map(|operation| &operation.targets);
+    let names: Vec<String> = targets.map(|target| plain(&format!("node/{}", target.node))).collect();
+    console.print_dry_run("OperationList", planned, &names.join("\n"), &describe_dry_run(what, planned))
+}
+
+/// Returns the rollout that `operation` stands for. A cluster keeps only its last one.
+async fn rollout_of(operation: &Operation, session: &Session) -> Result<Option<Rollout>, Failure> {
+    let is_last = ROLLOUT_TYPES.contains(&operation.r#type.as_str())
+        && newest(&operation.cluster, ROLLOUT_TYPES, session).await?.is_some_and(|last| last.id == operation.id);
+    if !is_last {
+        return Ok(None);
+    }
+    Ok(session.cluster(&operation.cluster).await?.maintenance.and_then(|maintenance| maintenance.rollout))
+}
+
+/// Renders the text of `muster operation describe`.
+async fn render(operation: &Operation, session: &Session, console: &Console) -> Result<String, Failure> {
+    let mut fields = output::fields(operation);
+    if let Some(rollout) = Box::pin(rollout_of(operation, session)).await? {
+        fields.table("Stages", &output::stage_table(&rollout, console.now()));
+    }
+    Ok(fields.render_within(console.table_width()))
 }

@@ -20,7 +20,7 @@ pub(crate) async fn run(
 ) -> Result<Exit, Failure> {
     let cluster = session.chosen_cluster(cluster).await?.id;
     let mut request = PowerRequest { request_id: request_id(), cluster: cluster.clone(), ..PowerRequest::default() };
-    let unconfirmed = |names, now, no_wait| Targets { names, now, no_wait, yes: true };
+    let unconfirmed = |names, now, no_wait| Targets { names, now, no_wait, yes: true, dry_run: false };
     let (action, targets) = match command {
         MachineCommand::Bmc(command) => return Box::pin(bmc::run(command, session, &cluster, console)).await,
         MachineCommand::Power(PowerCommand::Status { names }) => {
@@ -38,7 +38,10 @@ pub(crate) async fn run(
         MachineCommand::Provision(args) => {
             (request.trust_boot_network, request.batch_size) = (args.trust_boot_network, args.batch_size);
             let names = rows(&args, session, &cluster).await?;
-            (Action::Provision, Targets { names, now: false, no_wait: args.no_wait, yes: args.yes })
+            (
+                Action::Provision,
+                Targets { names, now: false, no_wait: args.no_wait, yes: args.yes, dry_run: args.dry_run },
+            )
         }
         MachineCommand::Reinstall(args) => {
             (request.trust_boot_network, request.drain) = (args.trust_boot_network, Some(args.drain.options()));
@@ -55,9 +58,19 @@ pub(crate) async fn run(
         console.info("every row that has a BMC also has a node");
         return Ok(Exit::Done);
     }
-    let request = PowerRequest { action: action.into(), names: targets.names, now: targets.now, ..request };
-    console.confirm(&plain(&question(&request)), targets.yes)?;
+    let request = PowerRequest {
+        action: action.into(),
+        names: targets.names,
+        now: targets.now,
+        dry_run: targets.dry_run,
+        ..request
+    };
+    let what = plain(&describe(&request));
+    console.confirm(&format!("{what}?"), targets.yes || request.dry_run)?;
     let started = session.call(async |client| client.power().request_power(request.clone()).await).await?;
+    if request.dry_run {
+        return operation::print_dry_run(&what, &started, console).map(|()| Exit::Done);
+    }
     for name in request.names.iter().filter(|_| action == Action::Release) {
         console.info(&plain(&format!("node/{name} no longer holds a place in its pool's budget")));
     }
@@ -72,17 +85,19 @@ impl CutArgs {
     }
 }
 
-fn question(request: &PowerRequest) -> String {
+/// Describes the work, for its confirmation prompt or its dry run.
+fn describe(request: &PowerRequest) -> String {
     let names = request.names.join(", ");
     let approval =
         if request.trust_boot_network { ", and approve any machine that claims to be one of them" } else { "" };
     match request.action() {
-        Action::Provision => format!("Boot {names} from the network{approval}?"),
+        Action::Provision => format!("Boot {names} from the network{approval}"),
         Action::Reinstall => {
-            format!("Remove {names} from the cluster, destroy the data on their system disks{approval}?")
+            format!("Remove {names} from the cluster, destroy the data on their system disks{approval}")
         }
-        Action::Fence => format!("Cut the power of {names}, and delete their Pods?"),
-        _ => format!("Cut the power of {names}, without a drain?"),
+        Action::Fence => format!("Cut the power of {names}, and delete their Pods"),
+        Action::FencePoweredOff => format!("Delete the Pods of {names}"),
+        _ => format!("Cut the power of {names}, without a drain"),
     }
 }
 

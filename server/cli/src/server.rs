@@ -174,20 +174,19 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
     let Some(server) = found.filter(|it| !args.ignore_not_found || it.state() != ServerState::Removed) else {
         return Ok(());
     };
-    let question = format!(
-        "Remove server {} ({}, {}) permanently? Its id is never reused.",
-        server.id,
-        server.state().as_str_name(),
-        server.address
-    );
-    console.confirm(&plain(&question), args.yes)?;
+    let what = plain(&format!("Remove server {} ({}, {})", server.id, server.state().as_str_name(), server.address));
+    console.confirm(&format!("{what} permanently? Its id is never reused."), args.yes || args.dry_run)?;
     let request = RemoveServerRequest {
         request_id: request_id(),
         server: args.id,
         reason: args.reason.clone().unwrap_or_default(),
         force: args.force,
+        dry_run: args.dry_run,
     };
     let after = session.call(async |client| client.servers().remove_server(request.clone()).await).await?;
+    if args.dry_run {
+        return console.print_dry_run("Server", &after, &output::server_name(&after), &what);
+    }
     changed(&after, "removed", console)?;
     if server.role == "voter" {
         console.info(&format!(

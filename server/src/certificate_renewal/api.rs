@@ -9,8 +9,11 @@ use crate::context::Server;
 use crate::operations;
 
 pub(crate) async fn renew(server: &Server, request: Request<RenewCertificatesRequest>) -> RpcResult<OperationList> {
-    let (request, RenewCertificatesRequest { cluster, force, .. }) = read_mutation(server, request)?;
+    let (request, RenewCertificatesRequest { cluster, force, dry_run, .. }) = read_mutation(server, request)?;
     let command = RenewCertificates { cluster: resolve::existing_cluster_id(server, &cluster)?, force };
+    if dry_run {
+        return operations::api::dry_run(server, &request, command);
+    }
     server.store.propose_for(request.clone(), command).await?;
     Ok(operations::api::response(server, &request))
 }

@@ -122,10 +122,16 @@ pub(crate) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
 }
 
 pub(crate) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
-    let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = read_mutation(server, request)?;
+    let (request, DeleteClusterRequest { request_id: _, cluster, reason, force, dry_run }) =
+        read_mutation(server, request)?;
     let id = server.store.read(|state| resolve::cluster_id(state, "cluster", &cluster))?;
     let before = view(server, &id);
-    let renewals_restored = delete_record(server, request, DeleteCluster { id, force, reason }).await?;
+    let command = DeleteCluster { id, force, reason };
+    if dry_run {
+        server.store.dry_run(request, command)?;
+        return Ok(Response::new(before));
+    }
+    let renewals_restored = delete_record(server, request, command).await?;
     Ok(Response::new(Cluster { renewals_restored, ..before }))
 }
 
@@ -138,11 +144,16 @@ pub(crate) async fn remove_etcd_member(
     server: &Server,
     request: Request<RemoveEtcdMemberRequest>,
 ) -> RpcResult<Cluster> {
-    let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason }) = read_mutation(server, request)?;
+    let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason, dry_run }) =
+        read_mutation(server, request)?;
     let cluster = resolve::existing_cluster_id(server, &cluster)?;
     let member = etcd::parse_id("member", &member)?;
     let command = RemoveEtcdMember { cluster: cluster.clone(), member, reason };
-    server.store.propose_for(request, command).await?;
+    if dry_run {
+        server.store.dry_run(request, command)?;
+    } else {
+        server.store.propose_for(request, command).await?;
+    }
     Ok(Response::new(view(server, &cluster)))
 }
 

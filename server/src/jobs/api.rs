@@ -26,10 +26,14 @@ use crate::context::{OperationError, Server};
 
 pub(crate) async fn order(server: &Server, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
     let by_administrator = !workers_only(server, &request);
-    let (request, SubmitJobRequest { node, kind, .. }) = read_mutation(server, request)?;
+    let (request, SubmitJobRequest { node, kind, dry_run, .. }) = read_mutation(server, request)?;
     let node = server.store.read(|state| resolve::node_id(state, "node", &node))?;
     let kind: JobKind = kind.parse().map_err(|_| OperationError::invalid("kind", "is not known to this server"))?;
     let command = SubmitJob { node, kind, by_administrator };
+    if dry_run {
+        server.store.dry_run(request, command)?;
+        return Ok(Response::new(Job::default()));
+    }
     let number = server.store.propose_for(request, command).await?;
     Ok(view(server, &JobId::numbered(number)))
 }

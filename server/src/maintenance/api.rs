@@ -75,6 +75,13 @@ pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
     let nodes = resolve_nodes(server, &body.nodes)?;
     let drain = super::wire::parse_drain_options(body.drain)?;
     let command = MaintainNodes { nodes, action, drain, now: body.now, allows_quorum_loss: body.allow_quorum_loss };
+    if body.dry_run {
+        let mut response = operations::api::dry_run(server, &request, command.clone())?;
+        for operation in &mut response.get_mut().items {
+            Box::pin(super::drain_obstacles::add(server, &command, operation)).await;
+        }
+        return Ok(response);
+    }
     server.store.propose_for(request.clone(), command).await?;
     Ok(operations::api::response(server, &request))
 }

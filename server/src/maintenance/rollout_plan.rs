@@ -24,6 +24,7 @@ use muster_state::{
 };
 
 use super::cluster_version::version_of;
+pub(crate) use warnings::blocked_drains;
 
 /// Maximum age of the preflight results used for a plan, in milliseconds. The limit leaves time for
 /// a user to read and confirm the plan.

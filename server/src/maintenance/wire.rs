@@ -21,7 +21,7 @@ use muster_state::{
     disruption::{Override, PoolUsage, Rule},
     maintenance::object_gates::ObjectVerdict,
     maintenance::record::Publication,
-    maintenance::record::{Purpose, Rollout, StageEntry, Step},
+    maintenance::record::{Cycle, Purpose, Rollout, StageEntry, Step},
     message::msg,
     record::{Cluster, JobKind, JobState, Node, Operation},
 };
@@ -502,6 +502,7 @@ impl WaitFormatter<'_> {
             .map(|(node, machine)| {
                 let why = match (node.disconnection(), machine.cycle) {
                     _ if machine.result == UpdateResult::LeftBehind => "left behind",
+                    _ if node.maintenance.cycle.as_ref().is_some_and(Cycle::only_cordons) => "cordoned",
                     (_, Some(_)) => "drained",
                     _ if node.placement().is_some_and(|it| self.cluster.place(&it.name).is_some()) => "not back yet",
                     (Some(_), None) => "disconnected",

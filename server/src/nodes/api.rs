@@ -87,10 +87,14 @@ async fn is_confirmed_worker(server: &Server, id: &NodeId) -> bool {
 }
 
 pub(crate) async fn wipe_disk(server: &Server, request: Request<WipeDiskRequest>) -> RpcResult<Node> {
-    let (request, WipeDiskRequest { node, disks, facts_revision, .. }) = read_mutation(server, request)?;
+    let (request, WipeDiskRequest { node, disks, facts_revision, dry_run, .. }) = read_mutation(server, request)?;
     let id = server.store.read(|state| resolve::node_id(state, "node", &node))?;
     let command = WipeDisk { node: id.clone(), disks: disks.into_iter().collect(), facts_revision };
-    server.store.propose_for(request, command).await?;
+    if dry_run {
+        server.store.dry_run(request, command)?;
+    } else {
+        server.store.propose_for(request, command).await?;
+    }
     Ok(Response::new(render_node(server, &id, None, false)))
 }
 

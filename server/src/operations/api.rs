@@ -115,6 +115,20 @@ pub(crate) fn response(server: &Server, request: &StateRequest) -> Response<Oper
     Response::new(OperationList { items: requested(server, request), ..OperationList::default() })
 }
 
+/// Returns the response of a dry run: the operations that `command` would start, with what they would wait for.
+pub(crate) fn dry_run(
+    server: &Server,
+    request: &StateRequest,
+    command: impl muster_state::TypedCommand,
+) -> RpcResult<OperationList> {
+    let state = server.store.dry_run(request.clone(), command)?;
+    let mut renderer = Renderer::new(&state, state.now_ms);
+    let rendered = state.requested_operations(request).filter_map(|operation| renderer.render(operation));
+    // The next real operation gets the same number.
+    let items = rendered.map(|operation| Operation { id: String::new(), ..operation }).collect();
+    Ok(Response::new(OperationList { items, ..OperationList::default() }))
+}
+
 /// Resolves an ID within `scope`. The read is linearizable, because another server may have just
 /// started or retried the operation.
 pub(crate) async fn find(server: &Server, scope: UserScope, id: &str) -> Result<u64, Status> {

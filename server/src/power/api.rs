@@ -179,6 +179,7 @@ pub(crate) async fn power_state(server: &Server, request: Request<BmcRequest>) -
 
 pub(crate) async fn request(server: &Server, request: Request<PowerRequest>) -> RpcResult<OperationList> {
     let (request, body) = read_mutation(server, request)?;
+    let dry_run = body.dry_run;
     if body.trust_boot_network && !request.scope.is_fleet() {
         let why = "trusting the boot network admits any machine that reports a row's hardware, of any cluster";
         return Err(ProposeError::from(Refusal::NeedsAdministrator(why.into())).into());
@@ -207,6 +208,9 @@ pub(crate) async fn request(server: &Server, request: Request<PowerRequest>) -> 
     if cuts_power && !command.allows_quorum_loss && server.store.read(asks_etcd) {
         // The state's member list may be several seconds old.
         Box::pin(etcd::refresh(server, &command.cluster)).await?;
+    }
+    if dry_run {
+        return crate::operations::api::dry_run(server, &request, command);
     }
     server.store.propose_for(request.clone(), command).await?;
     Ok(crate::operations::api::response(server, &request))

@@ -82,12 +82,18 @@ pub(crate) async fn promote(server: &Server, request: Request<ServerRequest>) ->
 
 pub(crate) async fn remove(server: &Server, request: Request<RemoveServerRequest>) -> RpcResult<ServerView> {
     let user = caller::user(&request)?.name;
-    let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = read_mutation(server, request)?;
+    let (request, RemoveServerRequest { request_id: _, server: id, reason, force, dry_run }) =
+        read_mutation(server, request)?;
     let command = RemoveServer { server: id, force, reason };
     // A forced removal ignores which servers are reachable, so the leader is not queried.
     let seen =
         if force { server.store.status() } else { raft_group::view(server).await.map_err(OperationError::from)? };
-    remove::run(server, &seen, (&user, request), command).await?;
+    if dry_run {
+        remove::check(server, &seen, &user, &command)?;
+        server.store.dry_run(request, command)?;
+    } else {
+        remove::run(server, &seen, (&user, request), command).await?;
+    }
     Ok(Response::new(render_server(server, id)))
 }
 

@@ -28,12 +28,18 @@ pub async fn run(
     (user, request): (&str, Request),
     command: RemoveServer,
 ) -> Result<(), OperationError> {
+    check(server, seen, user, &command)?;
+    server.store.propose_for(request, command).await?;
+    Ok(())
+}
+
+/// Runs the checks of [`run`] that the state machine cannot make.
+pub(super) fn check(server: &Server, seen: &Status, user: &str, command: &RemoveServer) -> Result<(), OperationError> {
     if !command.force {
         server.store.read(|state| check_remaining(state, seen, command.server))?;
         // Checked second: its message suggests `--force`, which would also skip the quorum check.
         server.store.read(|state| lockout_check::check(state, user, &host_user(command.server)))?;
     }
-    server.store.propose_for(request, command).await?;
     Ok(())
 }
 

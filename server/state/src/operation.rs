@@ -27,7 +27,7 @@ pub enum Kind {
     Upgrade,
     /// A rollout that changes only the configuration.
     ConfigurationChange,
-    /// The drain of nodes that then stay cordoned.
+    /// The cordon or drain of nodes, which then stay cordoned.
     Drain,
     /// The drain and reboot of nodes.
     Reboot,

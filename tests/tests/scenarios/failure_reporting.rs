@@ -149,7 +149,7 @@ impl MonitoredFleet {
     /// Checks that lists, counts and `wait` do not treat failed machines as Ready.
     fn check_failed_nodes_are_not_ready(&mut self) -> Result<()> {
         has_all(
-            &self.fleet.run_ok(&["get", "nodes"])?,
+            &self.fleet.run_ok(&["get", "nodes", "-o", "wide"])?,
             &["MESSAGE", "power worker Disconnected (was Ready)", "stopped responding"],
         )?;
         has_all(&self.fleet.run_ok(&["get", "clusters"])?, &["0/1 (1 disconnected)", "2/9 (4 disconnected)"])?;

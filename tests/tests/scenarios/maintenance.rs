@@ -55,7 +55,7 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
     machines[1].run_with_saved_config()?;
 
     fleet.wait_for_output(
-        &["get", "nodes"],
+        &["get", "nodes", "-o", "wide"],
         &["db-0 may not be evicted now", "budget simulated/db allows no eviction"],
     )?;
     let leader = fleet.leader()?;
@@ -107,7 +107,7 @@ fn refused_upgrade_lists_every_problem_that_blocks_it() -> Result<()> {
     fleet.run_ok(&["cluster", "pause"])?;
     fleet.run_ok(&["node", "uncordon", "w1"])?;
     fleet.wait_for_output(&["status"], &["the maintenance of prod is paused"])?;
-    fleet.wait_for_output(&["get", "nodes"], &["its reboot has not begun yet"])?;
+    fleet.wait_for_output(&["get", "nodes", "-o", "wide"], &["its reboot has not begun yet"])?;
     fleet.run_ok(&["cluster", "resume"])?;
     fleet.wait_for_output(&["describe", "node", "w2"], &["last reboot ended"])?;
     let output = fleet.muster(&["node", "reboot", "--pool", "cp"])?;
@@ -140,7 +140,7 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
 
     plane.report_fault(&fleet.servers[0], &format!("Blocks={}", before["name"].as_str().context("no name")?))?;
     fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--yes", "--no-wait"])?;
-    fleet.wait_for_output(&["get", "nodes"], &["allows no eviction"])?;
+    fleet.wait_for_output(&["get", "nodes", "-o", "wide"], &["allows no eviction"])?;
     // Freeze the agent so that it cannot simulate the reboot, and loses power with the job still
     // open.
     worker.freeze()?;
@@ -165,6 +165,10 @@ fn upgrade_logs_a_line_for_each_node_and_stage_and_the_next_plan_uses_its_durati
     let finished = ["prepare", "control-planes", "kubelets"].map(|stage| count(&format!(": finished {stage} in ")));
     ensure!(upgraded.code == 0 && finished == [5, 3, 5] && count("") <= 40, "{upgraded:?}");
     ensure!(count("(a guess); control planes: 3") == 1, "{upgraded:?}");
+    let operations = items(&fleet, &["get", "operations"])?;
+    let upgrade = operations.iter().find(|it| it["type"] == "upgrade").context("no upgrade")?;
+    let describe = ["describe", "operation", upgrade["id"].as_str().context("no id")?];
+    fleet.wait_for_output(&describe, &["Succeeded", "Stages:", "control-planes v1.36.8", "kubelets v1.36.8"])?;
 
     let plan = fleet.json(&["cluster", "upgrade", "--to", "v1.36.9", "--dry-run"])?;
     ensure!(plan["guess"] != true && plan["seconds"].as_u64().is_some_and(|seconds| seconds < 180), "{plan}");

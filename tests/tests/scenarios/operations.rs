@@ -19,7 +19,7 @@ fn removal_fails_if_its_node_is_forgotten_before_it_is_drained() -> Result<()> {
     machines[0].report_fault(&fleet.servers[0], "Blocks=w1")?;
     let removed = std::thread::scope(|scope| {
         let removal = scope.spawn(|| fleet.muster(&["node", "remove", "w1", "--yes", "--timeout", "2m"]));
-        fleet.wait_for_output(&["get", "nodes"], &["db-0 may not be evicted now"])?;
+        fleet.wait_for_output(&["get", "nodes", "-o", "wide"], &["db-0 may not be evicted now"])?;
         fleet.run_ok(&["node", "remove", "w1", "--forget", "--yes"])?;
         removal.join().unwrap()
     })?;

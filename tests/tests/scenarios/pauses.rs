@@ -165,7 +165,7 @@ fn sole_voter_does_not_repeat_node_reboots_after_its_data_is_rolled_back() -> Re
     let mut machines = join(&server, &["cp1", "w1", "w2"])?;
     machines[0].report_fault(&server, "Blocks=w1")?;
     server.done(&["node", "reboot", "--pool", "w", "--no-wait", "--yes"])?;
-    server.wait_for_output(&["get", "nodes"], &["allows no eviction"])?;
+    server.wait_for_output(&["get", "nodes", "-o", "wide"], &["allows no eviction"])?;
     let copy = server.home().join("copy");
     server.stop()?;
     ensure!(Command::new("cp").arg("-a").args([&server.data_dir(), &copy]).status()?.success());

@@ -219,7 +219,7 @@ fn fence_ends_with_a_sign_of_life_and_a_removal_reads_off_again() -> Result<()> 
     wait_for("the last reading is outdated", || bmc.machine().logins > logins + 4)?;
     fleet.run_ok(&["node", "remove", "w1", "--yes", "--no-wait"])?;
     fleet.wait_for_output(&["operation", "describe", "op-4"], &["must report Off again"])?;
-    fleet.wait_for_output(&["get", "nodes"], &["must report Off again"])?;
+    fleet.wait_for_output(&["get", "nodes", "-o", "wide"], &["must report Off again"])?;
     expect_failure(&fleet.muster(&["node", "unfence", "w1"])?, "relies on it being off")?;
     bmc.machine().fixed_response = None;
     fleet.wait_for_output(&["events"], &["deleted these Nodes: w1"]).map(drop)

@@ -29,7 +29,7 @@ fn removal_survives_a_leader_change_and_a_dead_control_plane_is_replaced() -> Re
 
     machines[0].report_fault(&fleet.servers[0], "Blocks=w1")?;
     fleet.run_ok(&["node", "remove", "w1", "--yes", "--no-wait"])?;
-    fleet.wait_for_output(&["get", "nodes"], &["db-0 may not be evicted now"])?;
+    fleet.wait_for_output(&["get", "nodes", "-o", "wide"], &["db-0 may not be evicted now"])?;
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     machines[0].set_fault("")?;
@@ -41,7 +41,7 @@ fn removal_survives_a_leader_change_and_a_dead_control_plane_is_replaced() -> Re
     ensure!(names(&fleet, &["get", "nodes"])? == ["cp1", "cp2", "cp3"]);
 
     machines[2].kill()?;
-    fleet.wait_for_output(&["get", "nodes"], &["Disconnected"])?;
+    fleet.wait_for_output(&["get", "nodes", "-o", "wide"], &["Disconnected"])?;
     let with = waiting["id"].as_str().context("no ID")?;
     let replace = ["node", "replace", "cp3", "--with", with, "--name", "cp4", "--yes", "--powered-off"];
     let refused = fleet.muster(&replace[..replace.len() - 1])?;

@@ -278,7 +278,7 @@ fn cluster_administrator_cannot_take_the_hardware_of_another_clusters_node() -> 
     ensure!(approval.code == 0, "{approval:?}");
     machines[1].run(&server.endpoint()?, None, &[])?;
     eventually("the removal is still recorded", MEDIUM_TIMEOUT, || {
-        let nodes = server.done(&["get", "nodes"]).map_err(|error| format!("{error:#}"))?;
+        let nodes = server.done(&["get", "nodes", "-o", "wide"]).map_err(|error| format!("{error:#}"))?;
         if nodes.contains("was removed as victim-cp") { Ok(()) } else { Err(nodes) }
     })
 }

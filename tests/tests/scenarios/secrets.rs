@@ -143,7 +143,7 @@ fn collect() -> Result<Collected> {
     write("readyz", server.http("/readyz?verbose")?.1)?;
     for (name, args) in [
         ("events", &["events"][..]),
-        ("nodes", &["get", "nodes"]),
+        ("nodes", &["get", "nodes", "-o", "wide"]),
         ("tokens", &["get", "tokens"]),
         ("clusters", &["get", "clusters"]),
         ("status", &["status"]),

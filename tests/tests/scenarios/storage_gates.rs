@@ -60,7 +60,7 @@ fn commands_of_the_manual_wait_for_a_degraded_volume() -> Result<()> {
     fleet.wait_for_output(&status.split_whitespace().skip(1).collect::<Vec<_>>(), &[notice.as_str()])?;
     ensure!(run(urgent)?.contains("w2 rebooted"));
     fleet.wait_for_output(&["status"], &[notice.as_str()])?;
-    fleet.wait_for_output(&["get", "nodes"], &["its reboot has not begun yet"])?;
+    fleet.wait_for_output(&["get", "nodes", "-o", "wide"], &["its reboot has not begun yet"])?;
 
     machines[0].report_fault(&fleet.servers[0], "Volume=healthy")?;
     fleet.wait_for_output(&["describe", "node", "w1"], &["last reboot ended"]).map(drop)

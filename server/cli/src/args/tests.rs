@@ -1,5 +1,7 @@
 //! Parsing tests for every command.
 
+mod dry_run;
+
 use std::time::Duration;
 
 use clap::CommandFactory as _;
@@ -331,4 +333,12 @@ fn options_of_the_doctor_and_support_commands_are_parsed() {
     let Command::Support(args) = command("support a.tar.gz --log-file l") else { panic!() };
     assert_eq!((args.file.to_str(), args.log_file.is_some()), (Some("a.tar.gz"), true));
     check_refused("support", "FILE");
+}
+
+#[test]
+fn upgrade_accepts_only_full_versions() {
+    for options in ["--to latest", "--to v1.36", "--to v1.36.3 --via stable"] {
+        check_refused(&format!("cluster upgrade prod {options}"), "expected a full version");
+    }
+    parse("cluster upgrade prod --to 1.36.3").unwrap();
 }

@@ -290,7 +290,8 @@ fn report(
     }
     let file = path.display().to_string();
     let created = Created { file: &file, sha256, index, images: entries.iter().flat_map(|it| &it.images).collect() };
-    let [files, images] = [table, image_table].map(|table| table.render(console.has_colour()));
+    let [files, images] =
+        [table, image_table].map(|table| table.render_within(console.table_width(), console.has_colour()));
     let text = format!("{}\n\n{}\n\nCreated {file}\nSHA-256: {sha256}", files.trim_end(), images.trim_end());
     console.print_result("BundleFile", &created, &file, &text)?;
     console.next(&format!("muster bundle upload {file}"));

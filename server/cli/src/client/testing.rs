@@ -102,7 +102,7 @@ muster_proto::impl_service!(
         }
 
         async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
-            let DeleteClusterRequest { request_id, cluster, reason, force } = request.into_inner();
+            let DeleteClusterRequest { request_id, cluster, reason, force, .. } = request.into_inner();
             assert!(!request_id.is_empty());
             let mut world = self.begin_call()?;
             world.changes.push(format!("delete-cluster {cluster} force={force} {reason}").trim_end().to_owned());
@@ -147,7 +147,7 @@ muster_proto::impl_service!(
         }
 
         async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
-            let RemoveEtcdMemberRequest { request_id, cluster, member, reason } = request.into_inner();
+            let RemoveEtcdMemberRequest { request_id, cluster, member, reason, .. } = request.into_inner();
             assert!(!request_id.is_empty());
             let mut world = self.begin_call()?;
             world.changes.push(format!("remove-etcd {cluster} {member} {reason}").trim_end().to_owned());

@@ -99,6 +99,9 @@ pub enum ClusterCommand {
         /// Return immediately; the operation continues on the servers
         #[arg(long)]
         no_wait: bool,
+        /// Print what would happen and what would block it, without changing anything
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Replace the cluster's CAs and service account key, after confirming the plan, and wait
     ///
@@ -163,6 +166,9 @@ pub struct DeleteClusterArgs {
     /// Succeed if the cluster does not exist
     #[arg(long)]
     pub ignore_not_found: bool,
+    /// Print what would happen and what would block it, without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// Arguments of `muster cluster create`.

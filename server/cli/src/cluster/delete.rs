@@ -19,14 +19,23 @@ pub(crate) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
     let nodes = session.nodes_in(&show::cluster_name(&cluster)).await?;
     let tokens = session.tokens(&show::cluster_name(&cluster)).await?;
     console.info(&deletion_summary(&cluster, &nodes, &tokens));
-    console.confirm(&format!("Delete cluster {name}?"), args.yes)?;
+    console.confirm(&format!("Delete cluster {name}?"), args.yes || args.dry_run)?;
     let request = DeleteClusterRequest {
         request_id: request_id(),
         cluster: cluster.id.clone(),
         reason: args.reason.clone().unwrap_or_default(),
         force: args.force,
+        dry_run: args.dry_run,
     };
     let deleted = session.call(async |client| client.clusters().delete_cluster(request.clone()).await).await?;
+    if args.dry_run {
+        return console.print_dry_run(
+            "Cluster",
+            &deleted,
+            &format!("cluster/{name}"),
+            &format!("Delete cluster {name}"),
+        );
+    }
     console.print_result("Cluster", &deleted, &format!("cluster/{name}"), &format!("cluster/{name} deleted"))?;
     if deleted.renewals_restored {
         console.info("The cluster's automatic approval of kubelet certificate renewals was restored.");

@@ -19,7 +19,7 @@ use crate::show::{Columns, Fields, cluster_labels, cluster_name, endpoint, rende
 use crate::{certificate_renewal, maintenance};
 
 const COLUMNS: Columns =
-    Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN LABELS", narrow: 7 };
+    Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION LABELS", narrow: 7 };
 
 /// Returns the Kubernetes version that the cluster runs, or `-` if that is unknown.
 pub(crate) fn running_version(cluster: &Cluster) -> &str {
@@ -70,7 +70,6 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
             cluster.id.clone(),
             cluster.origin.clone(),
             cluster.revision.to_string(),
-            cluster.ca_pins.join(","),
             labels(cluster),
         ];
         table.row(COLUMNS.cut(wide, cells));
@@ -193,7 +192,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
             .below("Since", format_timestamp(etcd.since.as_ref()))
             .below("Problem", etcd_problem(etcd).unwrap_or_default());
         if !etcd.members.is_empty() {
-            fields.block(&etcd_table(&etcd.members).render(false));
+            fields.rows(&etcd_table(&etcd.members));
         }
     }
     let items = pool::PoolItem::of_clusters(std::slice::from_ref(cluster));

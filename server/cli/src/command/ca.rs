@@ -29,6 +29,9 @@ pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Co
             let request = GetCaStatusRequest { with_grants: true };
             let before = session.call(async |client| client.fleet().get_ca_status(request).await).await?;
             show_grants("New CAs do not end this access, or replace these secrets:", &before.grants, console)?;
+            if args.dry_run {
+                return finish_dry_run(&before, args.force, console);
+            }
             console.confirm(
                 "Invalidate all certificates issued by the old CAs? Anyone still using them loses access.",
                 args.yes,
@@ -45,6 +48,17 @@ pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Co
             console.info("Record the new pin in your backup key file: muster backup key FILE --replace-pin");
             console.next("after a compromise, remove what you do not recognise in the list, and replace each secret");
         }
+    }
+    Ok(Exit::Done)
+}
+
+/// Prints who still uses the old CAs. Fails if the servers would refuse to finish the rotation.
+fn finish_dry_run(status: &CaStatus, force: bool, console: &mut Console) -> Result<Exit, Failure> {
+    show(status, console)?;
+    console.info("Dry run: nothing was changed.");
+    if !force && (status.nodes_behind > 0 || !status.servers_behind.is_empty()) {
+        let failure = Failure::new(Exit::Conflict, "the servers and machines on the old CA would lose access");
+        return Err(failure.with_next("start them, or add --force"));
     }
     Ok(Exit::Done)
 }

@@ -42,8 +42,10 @@ pub(crate) async fn run(
     if let Some(selector) = selector.filter(|_| verdict.clusters.is_empty() && !status.stale) {
         return Err(selection::no_match(selector));
     }
-    let clusters = (!verdict.clusters.is_empty()).then(|| output::cluster_table(&verdict.clusters).render(false));
-    let fields = selector.is_none().then(|| output::status_fields(&status, console.now()).render());
+    let clusters = (!verdict.clusters.is_empty())
+        .then(|| output::cluster_table(&verdict.clusters).render_within(console.table_width(), false));
+    let fields =
+        selector.is_none().then(|| output::status_fields(&status, console.now()).render_within(console.table_width()));
     let sections: Vec<String> =
         [Some(output::verdict_text(&verdict)), clusters, fields].into_iter().flatten().collect();
     let screen = sections.join("\n");

@@ -17,10 +17,12 @@ use zeroize::Zeroizing;
 
 use crate::args::{AddUserArgs, RevokeUserArgs, UserCommand, UserRole};
 use crate::client::{Session, renewal, request_id};
+use crate::common_args::Format;
 use crate::console::{Console, Document, Items, Table, format_timestamp, plain, span};
 use crate::context::{Context, self_contained, write_first_context};
 use crate::exit::{Exit, Failure};
 use crate::new_file::SecretFile;
+use crate::show::Columns;
 
 /// The name of the client context that `muster user add` writes to a new user's credentials
 /// directory.
@@ -65,7 +67,9 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
     if !console.is_human_readable() {
         return console.document(&Document::new("UserList", &Items { items: &users }));
     }
-    let mut table = Table::new(["NAME", "ROLE", "CLUSTERS", "ADDED", "EXPIRES", "REVOKED", "KEY"]);
+    let columns = Columns { all: "NAME ROLE CLUSTERS EXPIRES REVOKED ADDED KEY", narrow: 5 };
+    let wide = console.format == Format::Wide;
+    let mut table = columns.table(wide);
     for User { name, role, key_fingerprint, added, revoked, clusters, expires, .. } in &users {
         let role = match WireRole::try_from(*role) {
             Ok(WireRole::Viewer) => "viewer",
@@ -74,15 +78,16 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
             Ok(WireRole::Unspecified) | Err(_) => "?",
         };
         let revoked = revoked.as_ref().map(|at| format_timestamp(Some(at))).unwrap_or_default();
-        table.row([
+        let cells = [
             plain(name).to_string(),
             role.to_owned(),
             if clusters.is_empty() { "all".to_owned() } else { plain(&clusters.join(",")) },
-            format_timestamp(added.as_ref()),
             expires.as_ref().map(|at| format_timestamp(Some(at))).unwrap_or_default(),
             revoked,
+            format_timestamp(added.as_ref()),
             plain(key_fingerprint).to_string(),
-        ]);
+        ];
+        table.row(columns.cut(wide, cells));
     }
     console.table(&table)
 }

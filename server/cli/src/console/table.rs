@@ -1,4 +1,6 @@
 //! kubectl-style tables: upper-case headers, 3 spaces between columns, and no borders.
+//!
+//! On a terminal, [`Table::render_within`] wraps what is too wide. In a pipe, each row stays one line.
 
 use comfy_table::{ColumnConstraint, Width, presets};
 
@@ -8,6 +10,11 @@ use super::plain;
 const GAP: u16 = 3;
 /// Placeholder for an empty cell, so that `awk` can split the columns.
 const EMPTY: &str = "<none>";
+
+/// The narrowest column in which text is wrapped. With less room, it moves below its row.
+const WRAPPED_WIDTH_MIN: usize = 30;
+/// The indentation of a cell that has moved below its row.
+const INDENT: usize = 4;
 
 /// The colour of a cell on a terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,10 +116,54 @@ impl Table {
         join(&lines)
     }
 
+    /// Renders the table in lines of at most `width_max` characters, if that is set, and cuts nothing off.
+    ///
+    /// The last column is wrapped if it has enough room. Otherwise the columns that do not fit move below
+    /// their rows, as `HEADER: text`. The first column stays as it is, and the header is always one line.
+    pub(crate) fn render_within(&self, width_max: Option<usize>, colour: bool) -> String {
+        let ends = self.column_ends();
+        let Some(width_max) = width_max.filter(|max| ends.len() > 1 && ends.iter().any(|end| end > max)) else {
+            return self.render(colour);
+        };
+        let kept = ends.iter().take_while(|end| **end <= width_max).count().max(1);
+        let start = ends[kept - 1] + usize::from(GAP);
+        let wraps_in_place = kept + 1 == ends.len() && start + WRAPPED_WIDTH_MIN <= width_max;
+        let (mut top, mut continuations) = (self.clone(), Vec::new());
+        top.header.truncate(kept + usize::from(wraps_in_place));
+        for row in &mut top.rows {
+            let moved = row.cells.split_off(kept.min(row.cells.len()));
+            row.highlight = row.highlight.filter(|(index, _)| *index < kept);
+            continuations.push(if wraps_in_place {
+                let mut lines = wrap(&moved.concat(), width_max - start).into_iter();
+                row.cells.extend(lines.next());
+                indent(lines, start)
+            } else {
+                let cells = self.header[kept..].iter().zip(&moved).filter(|(_, cell)| *cell != EMPTY);
+                let room = width_max.saturating_sub(INDENT);
+                indent(cells.flat_map(|(header, cell)| wrap(&format!("{header}: {cell}"), room)), INDENT)
+            });
+        }
+        let below = [String::new()].into_iter().chain(continuations);
+        top.render(colour).lines().zip(below).map(|(line, below)| format!("{line}\n{below}")).collect()
+    }
+
     /// Renders only the rows, with the same column widths as with the header.
-    pub(crate) fn render_rows(&self, colour: bool) -> String {
-        let all = self.render(colour);
+    pub(crate) fn render_rows(&self, width_max: Option<usize>, colour: bool) -> String {
+        let all = self.render_within(width_max, colour);
         all.split_once('\n').map(|(_, rows)| rows.to_owned()).unwrap_or_default()
+    }
+
+    /// Returns the offset at which each column ends, in characters.
+    fn column_ends(&self) -> Vec<usize> {
+        let (mut ends, mut start) = (Vec::new(), 0);
+        for (index, header) in self.header.iter().enumerate() {
+            let cells = self.rows.iter().filter_map(|row| row.cells.get(index)).map(|cell| cell.chars().count());
+            let width_min = self.widths_min.get(index).map_or(0, |width| usize::from(*width));
+            let end = start + cells.fold(header.len().max(width_min), usize::max);
+            ends.push(end);
+            start = end + usize::from(GAP);
+        }
+        ends
     }
 
     fn lines(&self) -> Vec<String> {
@@ -149,6 +200,23 @@ impl Row {
             line.replace_range(start..start + cell.len(), &format!("\u{1b}[{}m{cell}\u{1b}[0m", highlight.code()));
         }
     }
+}
+
+/// Splits `text` into lines of at most `width` characters, at a space where there is one.
+fn wrap(text: &str, width: usize) -> Vec<String> {
+    let (mut lines, mut rest) = (Vec::new(), text);
+    while let Some((end, next)) = rest.char_indices().nth(width.max(1)) {
+        let space = if next == ' ' { Some(end) } else { rest[..end].rfind(' ').filter(|at| *at > 0) };
+        let (line, remainder) = rest.split_at(space.unwrap_or(end));
+        lines.push(line.to_owned());
+        rest = remainder.trim_start();
+    }
+    lines.push(rest.to_owned());
+    lines
+}
+
+fn indent(lines: impl Iterator<Item = String>, spaces: usize) -> String {
+    join(&lines.map(|line| " ".repeat(spaces) + &line).collect::<Vec<_>>())
 }
 
 fn join(lines: &[String]) -> String {
@@ -205,7 +273,7 @@ mod tests {
     fn only_the_highlighted_cell_is_coloured_when_another_cell_has_the_same_text() {
         let mut table = Table::new(["NAME", "PHASE"]);
         table.row(["Ready".to_owned(), "Ready".to_owned()]).highlight("PHASE", Some(CellColour::Good));
-        assert_eq!(table.render_rows(true), "Ready   \u{1b}[32mReady\u{1b}[0m\n");
+        assert_eq!(table.render_rows(None, true), "Ready   \u{1b}[32mReady\u{1b}[0m\n");
     }
 
     #[test]
@@ -216,11 +284,42 @@ mod tests {
         let mut second = Table::new(["NAME", "PHASE", "AGE"]).with_widths(&widths);
         second.row(["a-long-name".to_owned(), "Failed".to_owned(), "1s".to_owned()]);
         assert_eq!(
-            first.render(false) + &second.render_rows(false),
+            first.render(false) + &second.render_rows(None, false),
             "NAME          PHASE    AGE\n\
              n1            Ready    5m\n\
              a-long-name   Failed   1s\n"
         );
+    }
+
+    #[test]
+    fn long_text_wraps_in_its_column_or_moves_below_its_row() {
+        let mut table = Table::new(["NAME", "MESSAGE"]);
+        table.row(["n1", "the budget allows no eviction until a replica is Ready"].map(String::from));
+        table.row(["n2", ""].map(String::from));
+        assert_eq!(table.render_within(Some(100), false), table.render(false));
+        assert_eq!(
+            table.render_within(Some(40), false),
+            "NAME   MESSAGE\nn1     the budget allows no eviction\n       until a replica is Ready\nn2     <none>\n"
+        );
+        assert_eq!(
+            table.render_within(Some(36), false),
+            "NAME\nn1\n    MESSAGE: the budget allows no\n    eviction until a replica is\n    Ready\nn2\n"
+        );
+    }
+
+    #[test]
+    fn any_table_fits_and_loses_no_text() {
+        let lengths = [1, 20, 71, 300];
+        let pairs = lengths.into_iter().flat_map(|one| lengths.map(|other| (one, other)));
+        for (middle, last) in pairs {
+            let mut table = Table::new(["NAME", "KEY", "MESSAGE"]);
+            table.row(["n1".to_owned(), "é".repeat(middle), "x ".repeat(last)]);
+            for width in [100, 200] {
+                let text = table.render_within(Some(width), false);
+                assert!(text.lines().all(|line| line.chars().count() <= width), "{text}");
+                assert_eq!((text.matches('é').count(), text.matches('x').count()), (middle, last), "{text}");
+            }
+        }
     }
 
     #[test]

@@ -52,6 +52,7 @@ pub(crate) fn mk_console(format: Format) -> (Console, Written) {
         progress: false,
         format,
         colour: false,
+        wraps_tables: false,
         quiet: false,
         verbose: false,
         clock: noon,

@@ -57,4 +57,7 @@ pub struct RemoveEtcdMemberArgs {
     /// Succeed if the member does not exist
     #[arg(long)]
     pub ignore_not_found: bool,
+    /// Print what would happen and what would block it, without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
 }

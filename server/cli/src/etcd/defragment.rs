@@ -7,10 +7,10 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::etcd::args::DefragmentArgs;
 use crate::exit::{Exit, Failure};
-use crate::maintenance::node::applies_to;
+use crate::maintenance::node::{applies_to, plan};
 use crate::maintenance::output::node_names;
 use crate::selection::change::{self, Change, Plan, Submitted, Until};
-use crate::show;
+use crate::{operation, show};
 
 /// The number of members with which etcd keeps serving while one is defragmented.
 const HIGHLY_AVAILABLE_MIN: usize = 3;
@@ -69,7 +69,11 @@ impl Change for DefragmentArgs {
             now: self.now,
             ..MaintainNodesRequest::default()
         };
-        Ok(Plan::confirm(&cluster, &describe(&cluster, &nodes), request))
+        let mut what = describe(&cluster, &nodes);
+        if self.change.dry_run {
+            what = operation::describe_dry_run(&what, &Box::pin(plan(&request, session)).await?);
+        }
+        Ok(Plan::confirm(&cluster, &what, request))
     }
 
     async fn submit(&self, request: Self::Request, session: &Session, _: &mut Console) -> Result<Submitted, Failure> {

@@ -6,17 +6,20 @@ use crate::console::{CellColour, Table, format_timestamp};
 
 /// Builds the table for `etcd list`.
 pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
-    let mut table = Table::new(["ID", "NAME", "ROLE", "STARTED", "HEALTHY", "VERSION", "PEER-URLS", "NOTE"]);
+    let mut table = Table::new(["ID", "NAME", "ROLE", "HEALTHY", "VERSION", "PEER-URLS", "NOTE"]);
     for member in members {
         let word = |yes: bool| if yes { "yes" } else { "no" }.to_owned();
-        let note = if member.removing { "being removed" } else { "" };
+        let note = match (member.removing, member.started) {
+            (true, _) => "being removed",
+            (false, false) => "not started",
+            (false, true) => "",
+        };
         let highlight = if member.healthy { CellColour::Good } else { CellColour::Bad };
         table
             .row([
                 member.id.clone(),
                 member.name.clone(),
                 member.role.clone(),
-                word(member.started),
                 word(member.healthy),
                 member.version.clone(),
                 member.peer_urls.join(","),

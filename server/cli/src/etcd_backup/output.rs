@@ -5,25 +5,29 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{Cluster, EtcdSnapshot, RestoreDrill};
 
 use crate::console::{Table, age, format_timestamp};
+use crate::show::Columns;
 use crate::show::listing::Item;
 
+const COLUMNS: Columns =
+    Columns { all: "NUMBER AGE NODE VERSION SIZE SERVERS NOTES TAKEN GENERATION REVISION", narrow: 7 };
+
 /// Builds the table for `cluster snapshot list`.
-pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Table {
-    let mut table =
-        Table::new(["NUMBER", "TAKEN", "AGE", "NODE", "VERSION", "GENERATION", "REVISION", "SIZE", "SERVERS", "NOTES"]);
+pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], wide: bool, now: Timestamp) -> Table {
+    let mut table = COLUMNS.table(wide);
     for snapshot in snapshots {
-        table.row([
+        let cells = [
             snapshot.number.to_string(),
-            format_timestamp(snapshot.taken.as_ref()),
             age(snapshot.taken.as_ref(), now),
             node(snapshot),
             snapshot.kubernetes_version.clone(),
-            snapshot.generation.to_string(),
-            snapshot.revision.to_string(),
             HumanBytes(snapshot.bytes).to_string(),
             servers(snapshot),
             notes(snapshot),
-        ]);
+            format_timestamp(snapshot.taken.as_ref()),
+            snapshot.generation.to_string(),
+            snapshot.revision.to_string(),
+        ];
+        table.row(COLUMNS.cut(wide, cells));
     }
     table
 }
@@ -84,7 +88,7 @@ impl Item for EtcdSnapshot {
         format!("snapshot/{}", self.number)
     }
 
-    fn table(items: &[Self], _: bool, now: Timestamp) -> Table {
-        snapshot_table(items, now)
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        snapshot_table(items, wide, now)
     }
 }

@@ -71,8 +71,8 @@ impl Item for ClusterSnapshot {
         format!("snapshot/{}/{}", self.cluster, self.snapshot.number)
     }
 
-    fn table(items: &[Self], _: bool, now: Timestamp) -> Table {
-        snapshot_table(&items.iter().map(|item| item.snapshot.clone()).collect::<Vec<_>>(), now)
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        snapshot_table(&items.iter().map(|item| item.snapshot.clone()).collect::<Vec<_>>(), wide, now)
     }
 }
 

@@ -37,7 +37,7 @@ pub(crate) async fn free(
         }
         None => console.warn("the etcd members have not been observed: check them with etcdctl on a control plane"),
     }
-    let lock = seen.lock.unwrap_or_default();
+    let lock = seen.lock.clone().unwrap_or_default();
     let holder = if lock.holder_name.is_empty() { &lock.holder } else { &lock.holder_name };
     let risk = match lock.kind.as_str() {
         "init" => "If that machine has started a control plane, there will be two clusters",
@@ -45,11 +45,16 @@ pub(crate) async fn free(
         _ => "If that machine is still an etcd member, the next join fails or etcd loses its quorum",
     };
     let what = plain(&format!("lock {} of {} from {holder}", lock.kind, lock.cluster));
+    let name = plain(&format!("lock/{}/{}", lock.cluster, lock.kind));
+    if args.dry_run {
+        return console
+            .print_dry_run("FreedLock", &seen, &name, &format!("Release {what}. {risk}."))
+            .map(|()| Exit::Done);
+    }
     console.confirm(&format!("Release {what}? {risk}."), args.yes)?;
     let request =
         ReleaseLockRequest { request_id: request_id(), holder: lock.holder.clone(), dry_run: false, ..dry_run_request };
     let freed = session.call(async |client| client.jobs().release_lock(request.clone()).await).await?;
-    let name = plain(&format!("lock/{}/{}", lock.cluster, lock.kind));
     console.print_result("FreedLock", &freed, &name, &format!("released {what}"))?;
     console.next("muster get locks");
     Ok(Exit::Done)

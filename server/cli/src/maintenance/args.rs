@@ -13,6 +13,11 @@ const DRAIN_HEADING: &str = "Drain options (default: the pool's settings)";
 /// The subcommands of `muster node` that maintain joined nodes.
 #[derive(Debug, Subcommand)]
 pub enum MaintenanceCommand {
+    /// Keep new Pods off nodes, without evicting any
+    ///
+    /// This is a drain that evicts nothing. The nodes count towards their pools' maxUnavailable, and stay
+    /// cordoned until you run `muster node uncordon`.
+    Cordon(StartArgs),
     /// Cordon nodes and evict their Pods, respecting PodDisruptionBudgets
     ///
     /// The nodes stay cordoned until you run `muster node uncordon`.
@@ -33,6 +38,12 @@ pub enum MaintenanceCommand {
     Skip(MaintainedNodes),
 }
 
+/// Parses a Kubernetes version. A name such as `latest` is refused, so that a command always installs the same release.
+fn parse_version(text: &str) -> Result<String, &'static str> {
+    let version = muster_model::release::VersionNumbers::of(text).map(|_| text.to_owned());
+    version.ok_or("expected a full version such as v1.36.3; https://kubernetes.io/releases lists them")
+}
+
 /// Arguments of `muster cluster upgrade`.
 #[derive(Debug, Args)]
 pub struct UpgradeArgs {
@@ -40,7 +51,7 @@ pub struct UpgradeArgs {
     #[command(flatten)]
     pub change: ChangeArgs,
     /// Target Kubernetes version, e.g. v1.36.3
-    #[arg(long, value_name = "VERSION")]
+    #[arg(long, value_name = "VERSION", value_parser = parse_version)]
     pub to: String,
     /// Return immediately; the operation continues on the servers
     #[arg(long)]
@@ -87,7 +98,7 @@ pub struct ClusterNodesArgs {
 pub struct RolloutArgs {
     /// Version to upgrade through; repeat for each intermediate minor version [default: from
     /// --files]
-    #[arg(long, value_name = "VERSION")]
+    #[arg(long, value_name = "VERSION", value_parser = parse_version)]
     pub via: Vec<String>,
     /// YAML file that lists each version's binaries and images by URL and digest
     ///
@@ -297,4 +308,7 @@ pub struct StartArgs {
     /// have failed or a health gate on the cluster's objects is closed
     #[arg(long)]
     pub now: bool,
+    /// Print what would happen and what would block it, without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
 }

@@ -8,6 +8,7 @@ use crate::exit::Failure;
 use crate::maintenance::args::ClusterNodesArgs;
 use crate::maintenance::node;
 use crate::maintenance::output::{api_outage, node_names};
+use crate::operation;
 use crate::selection::change::{self, Change, Plan, Submitted, Until};
 
 /// Applies `action` to the nodes of the selected clusters. `chosen` is the value of `--cluster`.
@@ -68,8 +69,13 @@ impl Change for Maintenance<'_> {
             drain: Some(self.args.drain.options()),
             now: self.args.now,
             allow_quorum_loss: false,
+            dry_run: false,
         };
-        Ok(Plan::confirm(&cluster, &self.describe(&cluster, &nodes, &left_out), request))
+        let mut what = self.describe(&cluster, &nodes, &left_out);
+        if self.args.change.dry_run {
+            what = operation::describe_dry_run(&what, &Box::pin(node::plan(&request, session)).await?);
+        }
+        Ok(Plan::confirm(&cluster, &what, request))
     }
 
     async fn submit(&self, request: Self::Request, session: &Session, _: &mut Console) -> Result<Submitted, Failure> {

@@ -3,7 +3,7 @@
 
 use muster_model::Role;
 use muster_proto::admin::v1::{
-    ListNodesRequest, MaintainNodesRequest, Node, maintain_nodes_request::Action, node_maintenance::Step,
+    ListNodesRequest, MaintainNodesRequest, Node, OperationList, maintain_nodes_request::Action, node_maintenance::Step,
 };
 use muster_proto::enrolment::v1::Phase;
 
@@ -11,7 +11,7 @@ use crate::client::{Session, request_id};
 use crate::common_args::values::has_labels;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::maintenance::args::{MaintainedNodes, MaintenanceCommand};
+use crate::maintenance::args::{MaintainedNodes, MaintenanceCommand, StartArgs};
 use crate::maintenance::output::{api_outage, node_names};
 use crate::operation;
 use crate::show::{node_name, step};
@@ -23,19 +23,15 @@ pub(crate) async fn run(
     console: &mut Console,
 ) -> Result<(), Failure> {
     let allow_quorum_loss = matches!(&command, MaintenanceCommand::Reboot(args) if args.allow_quorum_loss);
-    let (action, which, drain, now) = match command {
-        MaintenanceCommand::Drain(args) => {
-            (Action::Drain, args.start.which, Some(args.drain.options()), args.start.now)
-        }
-        MaintenanceCommand::Reboot(args) => {
-            (Action::Reboot, args.nodes.start.which, Some(args.nodes.drain.options()), args.nodes.start.now)
-        }
-        MaintenanceCommand::Patch(args) => {
-            (args.updates.action(), args.nodes.start.which, Some(args.nodes.drain.options()), args.nodes.start.now)
-        }
-        MaintenanceCommand::RestartKubelet(args) => (Action::RestartKubelet, args.which, None, args.now),
-        MaintenanceCommand::Uncordon(which) => (Action::Uncordon, which, None, false),
-        MaintenanceCommand::Skip(which) => (Action::Skip, which, None, false),
+    let at_once = |which| StartArgs { which, now: false, dry_run: false };
+    let (action, StartArgs { which, now, dry_run }, drain) = match command {
+        MaintenanceCommand::Cordon(args) => (Action::Cordon, args, None),
+        MaintenanceCommand::Drain(args) => (Action::Drain, args.start, Some(args.drain.options())),
+        MaintenanceCommand::Reboot(args) => (Action::Reboot, args.nodes.start, Some(args.nodes.drain.options())),
+        MaintenanceCommand::Patch(args) => (args.updates.action(), args.nodes.start, Some(args.nodes.drain.options())),
+        MaintenanceCommand::RestartKubelet(args) => (Action::RestartKubelet, args, None),
+        MaintenanceCommand::Uncordon(which) => (Action::Uncordon, at_once(which), None),
+        MaintenanceCommand::Skip(which) => (Action::Skip, at_once(which), None),
     };
     let nodes = select_nodes(action, &which, session, cluster).await?;
     for node in nodes.iter().filter(|_| may_reboot(action) || action == Action::RestartKubelet) {
@@ -44,7 +40,7 @@ pub(crate) async fn run(
         }
     }
     if may_reboot(action) || action == Action::PatchRuntime || which.nodes.is_empty() {
-        confirm(action, &nodes, which.yes, session, console).await?;
+        confirm(action, &nodes, which.yes || dry_run, session, console).await?;
     }
     let ids = nodes.iter().map(|node| node.id.clone()).collect();
     let request = MaintainNodesRequest {
@@ -54,13 +50,33 @@ pub(crate) async fn run(
         drain,
         now,
         allow_quorum_loss,
+        dry_run: false,
     };
+    if dry_run {
+        let planned = Box::pin(plan(&request, session)).await?;
+        return operation::print_dry_run(&format!("{} {}", verb(action), node_names(nodes.iter())), &planned, console);
+    }
     let started = session.call(async |client| client.nodes().maintain_nodes(request.clone()).await).await?;
-    for node in nodes.iter().filter(|_| action == Action::Skip) {
-        let text = plain(&format!("node/{} skipped", node.name));
+    let is_target = |node: &Node| started.items.iter().flat_map(|it| &it.targets).any(|target| target.node == node.id);
+    for node in &nodes {
+        let outcome = match action {
+            Action::Skip => "skipped",
+            Action::Cordon if !is_target(node) => "is already cordoned",
+            _ => continue,
+        };
+        let text = plain(&format!("node/{} {outcome}", node.name));
         console.print_result("Node", node, &plain(&node_name(node)), &text)?;
     }
     operation::finish(&started.items, which.no_wait, session, console).await
+}
+
+/// Sends `request` as a dry run, and returns the operations that it would start.
+///
+/// # Errors
+/// Fails if the servers would refuse the request.
+pub(crate) async fn plan(request: &MaintainNodesRequest, session: &Session) -> Result<OperationList, Failure> {
+    let request = MaintainNodesRequest { request_id: request_id(), dry_run: true, ..request.clone() };
+    session.call_slow(async |client| client.nodes().maintain_nodes(request.clone()).await).await
 }
 
 /// Returns the findings that a user should know before `node` or its kubelet restarts.

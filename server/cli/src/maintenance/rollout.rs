@@ -18,7 +18,7 @@ use crate::selection::change::{self, Change, Plan, PlanVerdict, Submitted, Until
 use crate::{operation, show};
 
 /// The types of the operations that are rollouts.
-pub const TYPES: &[&str] = &["upgrade", "configuration-change", "ca-rotation", "conversion"];
+pub const TYPES: &[&str] = operation::ROLLOUT_TYPES;
 /// The maximum size in bytes of a file that lists the files of releases.
 const FILES_BYTES_MAX: u64 = 4 << 20;
 

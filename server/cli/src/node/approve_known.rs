@@ -49,7 +49,7 @@ pub(crate) async fn run(
         return Ok(Exit::Done);
     }
     if !known.is_empty() {
-        console.warn(table(&known).render(false).trim_end());
+        console.warn(table(&known).render_within(console.table_width(), false).trim_end());
     }
     let excluded = almost.len() + known.iter().filter(|known| known.excluded.is_some()).count();
     known.retain(|known| known.excluded.is_none());

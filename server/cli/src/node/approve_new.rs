@@ -43,7 +43,7 @@ pub(crate) async fn run(
     all.iter_mut().for_each(|one| one.excluded = one.exclusion_reason(fingerprints.as_ref(), !args.nodes.is_empty()));
     resolve_name_conflicts(&mut all);
     all.sort_by_cached_key(|one| (one.to.cluster.clone(), one.name.clone()));
-    console.warn(table(&all).render(false).trim_end());
+    console.warn(table(&all).render_within(console.table_width(), false).trim_end());
     let approvals: Vec<_> = all.iter().filter(|one| one.excluded.is_none()).map(Candidate::approval).collect();
     let question = format!(
         "Do the machines' own consoles show exactly these keys? Approve these {} with the listed names?",

@@ -82,6 +82,9 @@ pub struct WipeDiskArgs {
     /// Do not ask for confirmation
     #[arg(long, short)]
     pub yes: bool,
+    /// Print what would happen and what would block it, without changing anything
+    #[arg(long, conflicts_with = "cancel")]
+    pub dry_run: bool,
 }
 
 /// Arguments of `muster node adopt`.

@@ -18,19 +18,14 @@ use crate::show::listing::Item;
 use crate::show::{self, Columns, Fields, in_maintenance, label, node_name, render_description};
 use crate::verdict::disconnected_reason;
 
-const COLUMNS: Columns = Columns {
-    all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT GENERATION \
-          KUBELET RUNTIME KERNEL UPDATES GPUS LINKS OS",
-    narrow: 6,
-};
+const COLUMNS: Columns =
+    Columns { all: "NAME ROLE STATUS VERSION AGE POOL ADDRESS AGENT RUNTIME UPDATES MESSAGE", narrow: 5 };
 
 /// Builds the table for `get nodes`.
 pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
-    // The message contains spaces and can be long, so it is always the last column.
-    let mut table = Table::new(COLUMNS.all.split(' ').take(COLUMNS.count(wide)).chain(["MESSAGE"]));
+    let mut table = COLUMNS.table(wide);
     for node in nodes {
-        let cells = COLUMNS.cut(wide, cells(node, now)).chain([message(node, now)]);
-        table.row(cells).highlight("PHASE", Some(highlight(node)));
+        table.row(COLUMNS.cut(wide, cells(node, now))).highlight("STATUS", Some(highlight(node)));
     }
     table
 }
@@ -58,33 +53,21 @@ fn is_outdated(condition: &Condition) -> bool {
     condition.r#type == <&str>::from(NodeCondition::ConfigurationApplied)
 }
 
-fn cells(node: &Node, now: Timestamp) -> [String; 22] {
-    let none = (Facts::default(), Preflight::default());
-    let (facts, report) = (node.facts.as_deref().unwrap_or(&none.0), node.preflight.as_deref().unwrap_or(&none.1));
-    let mac = if facts.boot_mac.is_empty() { facts.macs.first() } else { Some(&facts.boot_mac) };
+fn cells(node: &Node, now: Timestamp) -> [String; 11] {
+    let none = Preflight::default();
+    let report = node.preflight.as_deref().unwrap_or(&none);
     [
         label(node).to_owned(),
         node.role.clone(),
         phase_in_table(node),
-        age(node.created.as_ref(), now),
-        node.attempt.to_string(),
-        facts.hostname.clone(),
-        node.id.clone(),
-        node.cluster.clone(),
-        node.pool.clone(),
-        node.key_fingerprint.clone(),
-        facts.uuid.clone(),
-        mac.cloned().unwrap_or_default(),
-        facts.addresses.first().cloned().unwrap_or_default(),
-        node.agent_version.clone(),
-        generation(node),
         report.kubelet_version.clone(),
+        age(node.created.as_ref(), now),
+        node.pool.clone(),
+        node.facts.as_ref().and_then(|facts| facts.addresses.first().cloned()).unwrap_or_default(),
+        node.agent_version.clone(),
         report.container_runtime.replacen(' ', "://", 1),
-        report.kernel.clone(),
         updates(report).unwrap_or_default(),
-        counted(facts.gpus.iter().map(|(model, count)| (model.clone(), *count))),
-        links(report),
-        report.os.clone(),
+        message(node, now),
     ]
 }
 
@@ -93,19 +76,6 @@ pub fn updates(report: &Preflight) -> Option<String> {
     let count = |updates: OsUpdates| report.pending_updates.get(updates.word());
     let security = count(OsUpdates::Security).filter(|count| **count > 0).map(|count| format!(" ({count} security)"));
     Some(format!("{}{}", count(OsUpdates::All)?, security.unwrap_or_default()))
-}
-
-/// Formats things with their numbers, such as `2x25G,1x1G`.
-fn counted(all: impl Iterator<Item = (String, u32)>) -> String {
-    all.map(|(what, count)| format!("{count}x{what}")).collect::<Vec<_>>().join(",")
-}
-
-/// Formats the speeds of a machine's links, fastest first.
-fn links(report: &Preflight) -> String {
-    let mut counts = std::collections::BTreeMap::<u32, u32>::new();
-    report.link_speeds.values().for_each(|speed| *counts.entry(*speed).or_default() += 1);
-    let speed = |mbits: u32| if mbits < 1000 { format!("{mbits}M") } else { format!("{}G", f64::from(mbits) / 1000.0) };
-    counted(counts.into_iter().rev().map(|(mbits, count)| (speed(mbits), count)))
 }
 
 /// Formats the configuration generation that the node runs. Empty if it has reported none.
@@ -132,13 +102,14 @@ pub fn shown_phase(node: &Node) -> String {
     format!("{}{mark}", node.phase().as_str_name())
 }
 
-/// Formats a node's phase for a table. Appends "(no agent)" if the agent exited after joining, or
-/// "(token refused)" if a pending machine's enrolment token was rejected.
+/// Formats a node's phase for a table. Appends "(no agent)" if the agent exited after joining, "(token
+/// refused)" if a pending machine's enrolment token was rejected, or "(cordoned)" if a user must uncordon it.
 fn phase_in_table(node: &Node) -> String {
     let mark = match &node.facts {
         // The agent was started with `--once`.
         _ if node.phase() == Phase::Ready && !node.connected && node.disconnected.is_none() => " (no agent)",
         Some(facts) if node.phase() == Phase::PendingApproval && !facts.refused_token.is_empty() => " (token refused)",
+        _ if show::step(node) == Step::Drained && node.disconnected.is_none() => " (cordoned)",
         _ => "",
     };
     format!("{}{mark}", shown_phase(node))
@@ -296,7 +267,7 @@ mod tests;
 impl Item for Node {
     const KIND: &'static str = "Node";
     const LIST: &'static str = "NodeList";
-    const WIDTHS: &'static [u16] = &[16, 13, 21, 5, 7, 8];
+    const WIDTHS: &'static [u16] = &[16, 13, 21, 8, 5];
     const WATCHED: Kind = Kind::Node;
     const CLUSTER: Option<fn(&Self) -> &str> = Some(|node| node.cluster.as_str());
 
@@ -331,6 +302,18 @@ impl Item for Node {
         let lacks_name = !self.pool.is_empty() && self.offer.as_ref().is_some_and(|offer| !offer.note.is_empty());
         let is_due = is_due || self.has_caveat || lacks_name || self.matches_removed_node;
         (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
+    }
+
+    fn explanation(&self, now: Timestamp) -> Option<String> {
+        let is_pending = self.phase() == Phase::PendingApproval;
+        let why = if is_pending { show::phase_reason(self).to_owned() } else { message(self, now) };
+        if why.is_empty() || highlight(self) == CellColour::Good || self.note().is_some() {
+            return None;
+        }
+        // A machine without a name is listed by its ID, which tells a user nothing.
+        let facts = self.facts.as_ref().filter(|facts| self.name.is_empty() && !facts.hostname.is_empty());
+        let host = facts.map(|facts| format!(" (host name {})", muster_model::claim::word(&facts.hostname)));
+        Some(format!("{}{}: {why}", label(self), host.unwrap_or_default()))
     }
 
     /// Returns the labels that the machine reports.

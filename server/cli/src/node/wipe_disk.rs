@@ -7,7 +7,7 @@ use muster_proto::enrolment::v1::Phase;
 
 use super::{args::WipeDiskArgs, change_each, changed};
 use crate::client::{Session, request_id};
-use crate::console::{Console, plain};
+use crate::console::{Console, Items, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
@@ -31,7 +31,7 @@ pub(super) async fn run(
         console.info(if args.cancel { "no machine of the pool has a consent" } else { "no disk needs a consent" });
         return Ok(Exit::Done);
     }
-    if !args.cancel {
+    if !args.cancel && !args.dry_run {
         console.confirm(&question(&consents), args.yes)?;
     }
     let nodes: Vec<Node> = consents.iter().map(|(node, _)| node.clone()).collect();
@@ -42,9 +42,17 @@ pub(super) async fn run(
             node: node.id.clone(),
             disks: disks.map(|disk| disk.id.clone()).collect(),
             facts_revision: node.facts_revision,
+            dry_run: args.dry_run,
         };
         session.call(async |client| client.nodes().wipe_disk(request.clone()).await).await
     };
+    if args.dry_run {
+        Box::pin(change_each(&nodes, "accepted", call, |_, _, _| Ok(()), console)).await?;
+        let what = format!("Destroy all data on:\n{}", disk_lines(&consents).join("\n"));
+        let names: Vec<String> = nodes.iter().map(|node| plain(&show::node_name(node))).collect();
+        let list = Items { items: nodes.as_slice() };
+        return console.print_dry_run("NodeList", &list, &names.join("\n"), &what).map(|()| Exit::Done);
+    }
     let report = |_: &Node, after: Node, console: &mut Console| match after.wipe_disks.as_slice() {
         [] => changed(&after, "has no consent to wipe a disk", console),
         disks => changed(&after, &plain(&format!("may wipe disk {}", disks.join(" and "))), console),
@@ -108,10 +116,15 @@ fn named_disk(node: &Node, id: &str) -> Result<Disk, Failure> {
     })
 }
 
+/// Returns one line for each disk.
+fn disk_lines(consents: &[Consent]) -> Vec<String> {
+    let line = |node: &Node, disk: &Disk| plain(&format!("  {}: {disk}", show::label(node)));
+    consents.iter().flat_map(|(node, disks)| disks.iter().map(|it| line(node, it))).collect()
+}
+
 /// Returns the confirmation prompt, with one line for each disk.
 fn question(consents: &[Consent]) -> String {
-    let line = |node: &Node, disk: &Disk| plain(&format!("  {}: {disk}", show::label(node)));
-    let lines: Vec<String> = consents.iter().flat_map(|(node, disks)| disks.iter().map(|it| line(node, it))).collect();
+    let lines = disk_lines(consents);
     let what = if lines.len() == 1 { "this disk".to_owned() } else { format!("these {} disks", lines.len()) };
     format!("{}\nPermanently destroy all data on {what}?", lines.join("\n"))
 }

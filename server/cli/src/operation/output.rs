@@ -1,9 +1,9 @@
 //! Formatting of operations.
 
 use jiff::Timestamp;
-use muster_proto::admin::v1::{Operation, operation::Outcome};
+use muster_proto::admin::v1::{Operation, Rollout, operation::Outcome};
 
-use crate::console::{CellColour, Table, about, age, format_timestamp};
+use crate::console::{CellColour, Table, about, age, format_timestamp, span};
 use crate::show::listing::Item;
 use crate::show::{Columns, Fields};
 
@@ -100,4 +100,21 @@ pub(super) fn fields(operation: &Operation) -> Fields {
     }
     fields.table("Nodes", &table);
     fields
+}
+
+/// Builds the table of the stages that a rollout has started, with their durations.
+pub(super) fn stage_table(rollout: &Rollout, now: Timestamp) -> Table {
+    let mut table = Table::new(["STAGE", "TARGET", "STARTED", "TOOK"]);
+    let ends = rollout.stages.iter().skip(1).map(|next| next.began.as_ref()).chain([rollout.ended.as_ref()]);
+    for (stage, ended) in rollout.stages.iter().zip(ends) {
+        let began = stage.began.as_ref();
+        let took = match began.zip(ended) {
+            Some((from, to)) => span(u64::try_from(to.seconds.saturating_sub(from.seconds)).unwrap_or_default()),
+            None => format!("{} so far", age(began, now)),
+        };
+        let is_version = stage.generation == 0 || rollout.rotates_ca;
+        let target = if is_version { stage.version.clone() } else { format!("generation {}", stage.generation) };
+        table.row([stage.name.clone(), target, format_timestamp(began), took]);
+    }
+    table
 }

@@ -123,6 +123,9 @@ pub struct Targets {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Print what would happen and what would block it, without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// The machines whose power a command cuts.
@@ -187,6 +190,9 @@ pub struct ProvisionArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Print what would happen and what would block it, without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// Arguments of `muster node reinstall`.

@@ -65,6 +65,9 @@ pub struct FinishCaRotationArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Print who would lose access, without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// Options of `muster server init`.
@@ -189,6 +192,9 @@ pub struct RemoveServerArgs {
     /// Succeed if the server does not exist
     #[arg(long)]
     pub ignore_not_found: bool,
+    /// Print what would happen and what would block it, without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// Arguments of `muster server transfer-leader`.

@@ -41,7 +41,7 @@ pub(crate) fn add_recent_events(fields: &mut Fields, events: &[Event], now: Time
     if last.is_empty() {
         fields.block("<none>");
     } else {
-        fields.block(&event_table(last, false, now).render(false));
+        fields.rows(&event_table(last, false, now));
     }
 }
 
@@ -75,5 +75,5 @@ pub(crate) async fn render_description(
     let events = session.events(&request).await?;
     add_recent_events(&mut fields, &events, console.now());
     let next = if next.is_empty() { String::new() } else { format!("Next: {}\n", plain(next)) };
-    Ok(fields.render() + &next)
+    Ok(fields.render_within(console.table_width()) + &next)
 }

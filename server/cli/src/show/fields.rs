@@ -18,6 +18,7 @@ enum Row {
     Field { depth: usize, name: &'static str, value: String },
     Section(String),
     Block(String),
+    Table(Table),
 }
 
 impl Fields {
@@ -37,7 +38,7 @@ impl Fields {
         self
     }
 
-    /// Adds preformatted lines, such as a table, indented under the current section. `text` must
+    /// Adds preformatted lines, indented under the current section. `text` must
     /// already be escaped for the terminal.
     pub(crate) fn block(&mut self, text: &str) -> &mut Self {
         self.lines.push(Row::Block(text.to_owned()));
@@ -47,8 +48,13 @@ impl Fields {
     /// Adds a section that consists of `table`, unless the table has no rows.
     pub(crate) fn table(&mut self, title: &str, table: &Table) {
         if !table.is_empty() {
-            self.section(title).block(&table.render(false));
+            self.section(title).rows(table);
         }
+    }
+
+    /// Adds `table`, indented under the current section.
+    pub(crate) fn rows(&mut self, table: &Table) {
+        self.lines.push(Row::Table(table.clone()));
     }
 
     fn put(&mut self, depth: usize, name: &'static str, value: String) -> &mut Self {
@@ -60,9 +66,14 @@ impl Fields {
 
     /// Renders all lines with their values aligned.
     pub(crate) fn render(&self) -> String {
+        self.render_within(None)
+    }
+
+    /// Renders all lines, and wraps the tables as [`Table::render_within`] does.
+    pub(crate) fn render_within(&self, table_width: Option<usize>) -> String {
         let width = |line: &Row| match line {
             Row::Field { depth, name, .. } => 2 * depth + name.len() + 1,
-            Row::Section(_) | Row::Block(_) => 0,
+            Row::Section(_) | Row::Block(_) | Row::Table(_) => 0,
         };
         let column = self.lines.iter().map(width).max().unwrap_or(0).max(NAME_MIN) + 2;
         let mut out = String::new();
@@ -76,6 +87,10 @@ impl Fields {
                 }
                 Row::Section(title) => writeln!(out, "{}:", plain(title)),
                 Row::Block(text) => text.lines().try_for_each(|line| writeln!(out, "  {line}")),
+                Row::Table(table) => {
+                    let text = table.render_within(table_width.map(|max| max.saturating_sub(2)), false);
+                    text.lines().try_for_each(|line| writeln!(out, "  {line}"))
+                }
             };
         }
         out

@@ -92,6 +92,12 @@ pub(crate) trait Item: Serialize + Clone {
         None
     }
 
+    /// Returns a line that explains the resource's status, if that needs attention. It is printed below the
+    /// default table, which has no column for it.
+    fn explanation(&self, _now: Timestamp) -> Option<String> {
+        None
+    }
+
     /// Returns the labels that selectors match against.
     fn labels(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
@@ -124,9 +130,19 @@ pub(crate) fn show_with<T: Item>(
         (Format::Table | Format::Wide, _) => {
             let table = T::table(items, console.format == Format::Wide, console.now());
             console.table(&column.add(table, items))?;
+            print_explanations(items, console);
             print_next_steps(items, console);
             Ok(())
         }
+    }
+}
+
+fn print_explanations<T: Item>(items: &[T], console: &mut Console) {
+    let (now, is_default) = (console.now(), console.format == Format::Table);
+    let all: Vec<String> = items.iter().filter(|_| is_default).filter_map(|item| item.explanation(now)).collect();
+    all.iter().take(NEXT_SHOWN).for_each(|line| console.info(&plain(line)));
+    if all.len() > NEXT_SHOWN {
+        console.info(&format!("and {} more: see -o wide", all.len() - NEXT_SHOWN));
     }
 }
 
@@ -195,7 +211,13 @@ impl WatchPrinter {
             Format::Table | Format::Wide => {
                 let table = T::table(items, console.format == Format::Wide, console.now()).with_widths(T::WIDTHS);
                 let table = self.column.add(table, items);
-                if std::mem::replace(&mut self.header, true) { console.rows(&table) } else { console.table(&table) }
+                if std::mem::replace(&mut self.header, true) {
+                    console.rows(&table)?
+                } else {
+                    console.table(&table)?
+                }
+                print_explanations(items, console);
+                Ok(())
             }
         }
     }

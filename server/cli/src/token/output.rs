@@ -10,7 +10,7 @@ use crate::show::Columns;
 use crate::show::listing::Item;
 
 const COLUMNS: Columns =
-    Columns { all: "ID KIND STATE IN-CLUSTER CLUSTER POOL NODE USES TTL ROLE NODE-ID AGE SELECTOR", narrow: 9 };
+    Columns { all: "ID KIND STATE CLUSTER POOL NODE USES TTL IN-CLUSTER ROLE NODE-ID AGE SELECTOR", narrow: 8 };
 
 /// Formats the remaining and initial number of uses. Returns an empty string for a token without a
 /// use limit.
@@ -22,24 +22,23 @@ pub fn uses(token: &Token) -> String {
 pub(crate) fn token_table(tokens: &[Token], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for token in tokens {
+        let (differs, state) = (store_highlight(token), token.state().as_str_name());
         let cells = [
             token.id.clone(),
             token.kind.clone(),
-            token.state().as_str_name().to_owned(),
-            token.in_cluster.clone(),
+            if differs.is_some() { format!("{state} ({})", token.in_cluster) } else { state.to_owned() },
             token.cluster.clone(),
             token.pool.clone(),
             token.node_name.clone(),
             uses(token),
             ttl(token, now),
+            token.in_cluster.clone(),
             token.role.clone(),
             token.node_id.clone(),
             age(token.created.as_ref(), now),
             token.selector.join(","),
         ];
-        let differs = store_highlight(token);
-        let column = if differs.is_some() { "IN-CLUSTER" } else { "STATE" };
-        table.row(COLUMNS.cut(wide, cells)).highlight(column, differs.or_else(|| highlight(token)));
+        table.row(COLUMNS.cut(wide, cells)).highlight("STATE", differs.or_else(|| highlight(token)));
     }
     table
 }

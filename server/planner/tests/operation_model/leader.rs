@@ -271,7 +271,11 @@ impl Model {
         let cordoned_by_muster = self.data.cordons.iter().cloned().collect();
         self.data.cordons.extend(sync.drain.iter().map(|node| node.name.clone()));
         self.data.cordons.retain(|name| !sync.uncordon.contains(name));
-        let nodes = sync.drain.iter().map(|it| self.evict(&it.name)).collect();
+        let nodes = sync.drain.iter().map(|it| match it.options.skip {
+            Some(true) => PodsLeft { node: it.name.clone(), ..PodsLeft::default() },
+            Some(false) | None => self.evict(&it.name),
+        });
+        let nodes = nodes.collect();
         let not_ready = self.machines.iter().filter(|it| it.is_member() && !it.is_ready());
         let not_ready: Vec<String> = not_ready.map(|it| it.name.clone()).collect();
         let unready_pod = |name: &String| not_ready.contains(name).then(|| "kube-system/cni".to_owned());

@@ -579,6 +579,16 @@ fn restore_prefers_a_running_control_plane_to_one_that_is_being_installed() {
 }
 
 #[test]
+fn cordoned_node_keeps_its_pods_until_it_is_drained() {
+    let model = run(&[Op::Cordon(WORKER), Op::Settle]);
+    assert_eq!((model.is_cordoned(WORKER), model.machines[WORKER].evicted), (true, 0));
+    for ticks in 0..4 {
+        let model = run(&[Op::Cordon(WORKER), Op::Tick(ticks), Op::Drain(WORKER, Urgency::Normal), Op::Settle]);
+        assert_eq!((model.is_cordoned(WORKER), model.machines[WORKER].evicted), (true, PODS), "after {ticks} ticks");
+    }
+}
+
+#[test]
 fn second_drain_of_a_cordoned_node_waits_for_the_end_of_a_pause() {
     let drain = Op::Drain(WORKER, Urgency::Normal);
     let model = run(&[drain, Op::Settle, Op::Pause, drain, Op::Settle]);
@@ -935,7 +945,7 @@ fn data_histories() -> impl Strategy<Value = Vec<Op>> {
         3 => Just(Op::Rewrite), 2 => Just(Op::RotateCa(Mode::Unspecified)),
         3 => Just(Op::Resume),
         4 => proptest::sample::select(&[Op::Pause, Op::Cancel, Op::Roll, Op::Heal][..]),
-        2 => prop_oneof![machine().prop_map(|at| Op::Drain(at, Urgency::Normal)), machine().prop_map(Op::Uncordon)],
+        2 => prop_oneof![machine().prop_map(|at| Op::Drain(at, Urgency::Normal)), machine().prop_map(Op::Cordon), machine().prop_map(Op::Uncordon)],
         1 => machine().prop_map(|at| Op::Inject(at, Fault::Disconnected)),
     ];
     let wait = prop_oneof![2 => Just(Op::Settle), 1 => Just(Op::Tick(0)), 2 => (1..30_u8).prop_map(Op::Tick)];

@@ -80,6 +80,7 @@ pub(super) enum Op {
     Rewrite,
     /// Starts a restore drill on the newest snapshot.
     Drill,
+    Cordon(usize),
     Drain(usize, Urgency),
     Reboot(usize, Urgency),
     RestartKubelet(usize, Urgency),
@@ -167,6 +168,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
     use Urgency::{Normal, Now};
     let of_node = |at| {
         [
+            vec![Op::Cordon(at)],
             vec![Op::Drain(at, Normal)],
             vec![Op::Reboot(at, Normal)],
             vec![Op::Reboot(at, Now)],
@@ -306,6 +308,7 @@ impl Model {
             Op::Upgrade(urgency) => self.start_rollout(&[NEXT_VERSION], urgency),
             Op::Rewrite => self.rewrite(),
             Op::Convert => self.convert(),
+            Op::Cordon(at) => self.maintain_node(at, NodeAction::Cordon, Urgency::Normal),
             Op::Drain(at, urgency) => self.maintain_node(at, NodeAction::Drain, urgency),
             Op::Reboot(at, urgency) => self.maintain_node(at, NodeAction::Reboot, urgency),
             Op::RestartKubelet(at, urgency) => self.maintain_node(at, NodeAction::RestartKubelet, urgency),
@@ -520,7 +523,7 @@ impl Model {
             |memory| {
                 let memory = &mut memory.nodes[at];
                 match action {
-                    NodeAction::Drain => memory.requests.push((Purpose::Drain, urgency)),
+                    NodeAction::Cordon | NodeAction::Drain => memory.requests.push((Purpose::Drain, urgency)),
                     NodeAction::Reboot => memory.requests.push((Purpose::Reboot, urgency)),
                     NodeAction::RestartKubelet => memory.kubelet_restart = memory.kubelet_restart.max(Some(urgency)),
                     NodeAction::Uncordon => memory.requests.clear(),

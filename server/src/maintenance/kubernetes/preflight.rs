@@ -110,6 +110,12 @@ pub(crate) async fn inspect(api: &Client, etcd: &mut Observer<'_>) -> Result<Ins
     })
 }
 
+/// Finds the Pods that would block a drain, with administrator credentials. The result has nothing else.
+pub(crate) async fn inspect_pods(server: &Server, cluster: &Cluster) -> Result<Inspection, LinkError> {
+    let client = Box::pin(access::connect(server, cluster, Identity::Administrator("planning a drain"))).await?;
+    Ok(Inspection { blocking_pods: Box::pin(blocking_pods::find(&client)).await?, ..Inspection::default() })
+}
+
 async fn full_inspection(server: &Server, cluster: &Cluster) -> Result<Inspection, LinkError> {
     let access = Access::new(server, cluster, Identity::Administrator("planning an upgrade"))?;
     let known = server.store.read(|state| access::destinations(state, cluster));

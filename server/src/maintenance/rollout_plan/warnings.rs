@@ -225,6 +225,11 @@ fn drain_warnings(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<Problem> 
         Some((node.label(), inputs.request.options.drain.or(&pool.drain)))
     };
     let drained: BTreeMap<String, DrainOptions> = inputs.nodes.iter().filter_map(effective).collect();
+    blocked_drains(&drained, inspection)
+}
+
+/// Lists the Pods that will block the drains of `drained`, which has the effective options by node name.
+pub(crate) fn blocked_drains(drained: &BTreeMap<String, DrainOptions>, inspection: &Inspection) -> Vec<Problem> {
     let mut groups: BTreeMap<(Obstacle, String), Vec<String>> = BTreeMap::new();
     for blocking in &inspection.blocking_pods {
         let Some(options) = drained.get(&blocking.node).filter(|it| !it.bypasses(blocking.obstacle)) else { continue };

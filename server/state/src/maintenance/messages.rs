@@ -89,6 +89,8 @@ messages! {
     maintenance_job_done(id, kind, elapsed_ms) = "{id} ({kind}) is done after {elapsed_ms} ms";
     maintenance_retried() = "retrying the failed job or drain; nothing is reset";
     pods_to_evict(pods) = "{pods} of its Pods still to be evicted";
+    cordon_started() = "cordoning the node";
+    node_cordoned() = "the node is cordoned, and keeps its Pods";
     node_drained() = "the node is drained and stays cordoned";
     cordoned_by_other() = "it stays cordoned because someone else cordoned it";
     node_uncordoned() = "it is uncordoned";

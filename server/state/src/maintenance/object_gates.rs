@@ -58,6 +58,6 @@ impl Cluster {
 impl Cycle {
     /// Checks whether the node stays cordoned after its Pods were evicted.
     pub(crate) fn is_held_after_evictions(&self) -> bool {
-        self.step == Step::Held && (self.drained_ms > 0 || self.daemons.is_some())
+        self.step == Step::Held && !self.only_cordons() && (self.drained_ms > 0 || self.daemons.is_some())
     }
 }

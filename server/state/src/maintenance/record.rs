@@ -636,6 +636,11 @@ impl Cycle {
         self.step == Step::Draining && self.waits_for.is_empty() && self.drained_ms == 0
     }
 
+    /// Checks whether this is a user's cordon, which evicts no Pod.
+    pub fn only_cordons(&self) -> bool {
+        self.purpose == Purpose::Drain && self.drain.skip == Some(true)
+    }
+
     /// Checks whether the cycle will finish without user action.
     pub fn is_active(&self) -> bool {
         self.step != Step::Held

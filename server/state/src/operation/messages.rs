@@ -27,6 +27,7 @@ messages! {
     dns_not_spread(why) = "its kubelet restarts once DNS runs on another Node too: {why}";
     dns_not_observed() = "checking where the DNS replicas run";
     target_drained() = "drained";
+    target_cordoned() = "cordoned";
     target_rebooted() = "rebooted";
     target_rebooted_cordoned() = "rebooted, and stays cordoned";
     target_uncordoned() = "is no longer cordoned by Muster";

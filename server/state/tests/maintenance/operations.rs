@@ -81,6 +81,38 @@ fn drain_reboot_and_uncordon_succeed_only_when_their_work_has_finished() {
     assert_eq!(fleet.world.state.last_operation, 4);
 }
 
+/// Returns whether the maintenance of machine 4 skips its evictions, if it has any maintenance.
+fn skips_evictions(fleet: &Fleet) -> Option<bool> {
+    fleet.world.node(&id(4)).maintenance.cycle.as_ref().map(|cycle| cycle.drain.skip == Some(true))
+}
+
+#[test]
+fn cordon_evicts_nothing_and_a_later_drain_does() {
+    let mut fleet = Fleet::new();
+    for (action, skips) in [(NodeAction::Cordon, true), (NodeAction::Drain, false), (NodeAction::Cordon, false)] {
+        fleet.world.done(ask(action, &id(4)));
+        fleet.run();
+        assert_eq!((fleet.step(&id(4)), skips_evictions(&fleet)), (Some(Step::Held), Some(skips)), "{action}");
+        assert_eq!(outcome(&fleet.world, Kind::Drain), "Succeeded", "{action}");
+    }
+    assert_eq!(fleet.world.state.last_operation, 2, "a drained node is cordoned already");
+}
+
+#[test]
+fn cordon_lets_a_running_drain_or_reboot_evict_and_outlasts_it() {
+    for action in [NodeAction::Drain, NodeAction::Reboot] {
+        let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+        fleet.world.done(ask(action, &id(4)));
+        fleet.run();
+        fleet.world.done(ask(NodeAction::Cordon, &id(4)));
+        assert_eq!((fleet.step(&id(4)), skips_evictions(&fleet)), (Some(Step::Draining), Some(false)), "{action}");
+        fleet.has_budget = false;
+        fleet.run();
+        assert_eq!(fleet.step(&id(4)), Some(Step::Held), "{action}");
+        assert_eq!(outcome(&fleet.world, Kind::Drain), "Succeeded", "{action}");
+    }
+}
+
 #[test]
 fn reboot_or_drain_that_is_uncordoned_fails_despite_an_earlier_success() {
     for (action, kind) in [(NodeAction::Drain, Kind::Drain), (NodeAction::Reboot, Kind::Reboot)] {

@@ -56,7 +56,7 @@ muster node approve --matching --yes
 check_eventually 60 "swap keeps calm-heron from joining" 1 count '^calm-heron.*Preflight' muster get nodes
 retry 60 describe_matches calm-heron 'swapoff -a'
 node exec n3 sh -c 'echo "Filename Type Size Used Priority" >/run/proc-swaps'
-muster wait cluster/old --for workers=2 --timeout 4m || { muster get nodes; exit 1; }
+muster wait cluster/old --for workers=2 --timeout 4m || { muster get nodes -o wide; exit 1; }
 
 section "check the cluster"
 kubectl get nodes -o wide

@@ -24,7 +24,7 @@ test_drain() {
   kubectl delete poddisruptionbudget db
   check_eventually 60 "without that budget it becomes empty" 0 pods_on n2
   tolerate_taints db
-  muster get nodes
+  muster get nodes -o wide
   muster node uncordon n2 --yes --timeout 2m
   check_eventually 30 "the cordon is lifted" / cordons
   delete_workloads

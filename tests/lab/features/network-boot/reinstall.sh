@@ -95,7 +95,7 @@ section "drain, remove and power off"
 workload tenant 1 0 n2
 muster node reinstall n2 --yes --no-wait
 OPERATION=$(last_operation reinstall)
-check_eventually 120 "the drain waits for a PodDisruptionBudget" 1 count 'may not be evicted' muster get nodes n2
+check_eventually 120 "the drain waits for a PodDisruptionBudget" 1 count 'may not be evicted' muster get nodes n2 -o wide
 check "the machine keeps its power" "$(switches)" ""
 kubectl delete poddisruptionbudget tenant
 require 300 "the BMC powers the machine on for a network boot" grep -x 'on Pxe' "$WORK/switches"

@@ -125,7 +125,7 @@ test_reinstall() {
   muster node reinstall cp2 cp3 "${WORKERS[@]}" --yes --no-wait
   check_eventually 180 "one control plane and one worker are powered off" "cp w" pools_of_power_cuts
   check_consistently 120 "no other machine follows" "cp w" pools_of_power_cuts
-  capture muster get nodes
+  capture muster get nodes -o wide
   check "the other nodes are still Ready" "$(ready_nodes | tr -d 0-9)" "cp cp w w w"
   muster operation cancel "$(last_operation reinstall)" --yes
   read -ra names < <(power_cuts)

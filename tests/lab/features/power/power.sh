@@ -78,7 +78,7 @@ test_rollout() {
   muster node fence n2 --yes --timeout 3m
   edit_spec '.host.sysctls["net.ipv4.tcp_keepalive_time"] = 600'
   check_succeeds "a rollout starts while a worker is fenced" apply_file --yes
-  check_eventually 90 "the status names the fence" 1 count 'it is fenced' muster get nodes n2
+  check_eventually 90 "the status names the fence" 1 count 'it is fenced' muster get nodes n2 -o wide
   capture muster status
   check "the worker stays off, and keeps its taint" "$(power n2) $(taint n2)" "Off n2:NoExecute"
   muster node unfence n2 --timeout 3m
@@ -131,7 +131,7 @@ END
   node exec n3 touch /run/replica/catching-up
   check_eventually 30 "the replica on n3 is catching up" 1 ready_replicas
   muster node reboot n2 --yes --no-wait
-  check_eventually 90 "the drain of n2 waits for it" 1 count 'may not be evicted' muster get nodes n2
+  check_eventually 90 "the drain of n2 waits for it" 1 count 'may not be evicted' muster get nodes n2 -o wide
   node exec n3 sh -c 'systemctl kill --signal STOP kubelet; rm /run/replica/catching-up'
   check_eventually 120 "n3 is not Ready" Unknown ready n3
   muster node restart-kubelet n3 --yes --no-wait
@@ -187,7 +187,7 @@ test_pool() {
 test_remove() {
   muster node fence n3 --yes --timeout 3m
   muster node remove n3 --yes --no-wait
-  check_eventually 60 "the list of nodes shows what the removal waits for" 1 count 'disconnected.*its kubelet' muster get nodes n3
+  check_eventually 60 "the list of nodes shows what the removal waits for" 1 count 'disconnected.*its kubelet' muster get nodes n3 -o wide
   check_succeeds "the fenced worker is removed" muster operation wait "$(last_operation removal)" --timeout 5m
   check "its Node is gone" "$(kubectl get node n3 --ignore-not-found -o name)" ""
 

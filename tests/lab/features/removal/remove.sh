@@ -37,7 +37,7 @@ test_worker() {
   check_fails "a running machine is not taken as powered off" muster node remove n4 --powered-off --yes
   check_output 'its agent is connected'
   muster node remove n4 --yes --no-wait
-  check_eventually 60 "the drain waits for a Pod without a controller" 1 count 'bare has no controller' muster get nodes n4
+  check_eventually 60 "the drain waits for a Pod without a controller" 1 count 'bare has no controller' muster get nodes n4 -o wide
   muster node uncordon n4
   check "the cancelled removal leaves the Node schedulable" "$(kubectl get node n4 -o jsonpath='{.spec.unschedulable}')" ""
 

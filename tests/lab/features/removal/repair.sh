@@ -46,7 +46,7 @@ ADDRESS_OF_N2=$(node exec n2 cat /sys/class/net/eth0/address); node down n2
 check_eventually 180 "its member is reported as down" 1 count '^EtcdMembersReady False/MemberDown \[n2\]' conditions
 MAC=$ADDRESS_OF_N2 machine n2; new_token n2 cp; agent n2
 require 180 "it waits for a user" waiting_id n2
-hints() { muster get nodes 2>&1; }
+hints() { muster get nodes -o wide 2>&1; }
 require 180 "Muster says why" count 'is not responding' hints
 ID=$(waiting_id n2)
 check_fails "approval alone is refused" muster node approve "$ID" --pool cp --name n2 --replace -y

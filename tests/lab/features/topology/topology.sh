@@ -49,7 +49,8 @@ test_facts() {
   check "the API agrees with the Node" "$(field n3 '.preflight | "\(.os)|\(.kernel)|\(.kubeletVersion)"')" "$info"
   check "the link has its speed" "$(field n3 .preflight.linkSpeeds.eth0)" "$(node exec n3 cat /sys/class/net/eth0/speed)"
   capture muster get nodes -o wide
-  check_output "^n3 .* $KUBERNETES +containerd://[0-9].* 2x10G +Debian"
+  check_output "^n3 .* $KUBERNETES .* containerd://[0-9]"
+  check "both links and the OS are reported" "$(field n3 '[.preflight.linkSpeeds[]] | length') $(field n3 '.preflight.os[:6]')" "2 Debian"
   node exec n3 sed -i --follow-symlinks 's/^PRETTY_NAME=.*/PRETTY_NAME="Next 14"/' /etc/os-release
   check_eventually 60 "an upgrade of the OS is reported" "Next 14" field n3 .preflight.os
   check_eventually 10 "the metrics count it" 1 series 'muster_node_versions{cluster="lab",component="os",version="Next 14"}'

@@ -50,7 +50,7 @@ fn machines_admitted_by_approval_or_token_are_named_after_their_host_names() -> 
     fixture.run("wait cluster/prod --for control-planes=1,workers=3 --timeout 2m")?;
     fixture.ready("w3")?;
     let id = text(&fixture.waiting(&more[1])?, "id").to_owned();
-    ensure!(fixture.run("get nodes")?.contains("the name a1 is taken"));
+    ensure!(fixture.run("get nodes -o wide")?.contains("the name a1 is taken"));
     fixture.run(&format!("node approve {id} --name w4 --yes"))?;
 
     // A diskless machine keeps its name after a reboot.
@@ -75,7 +75,7 @@ fn check_inventory_mismatch_is_reported(fixture: &Fixture) -> Result<()> {
     let inventory = fixture.file("rack.csv", &format!("name;uuid;mac\r\nw5;{uuid};52:54:00:ee:ee:ee\r\n"))?;
     fixture.run(&format!("node import {inventory}"))?;
     let why = "listed for w5, but not mac=52:54:00:ee:ee:ee";
-    ensure!(fixture.run("get nodes")?.contains(why));
+    ensure!(fixture.run("get nodes -o wide")?.contains(why));
     fixture.refused("node approve --matching --yes", why)?;
     fixture.refused("node approve --all --role worker --yes", "read its note").map(drop)
 }

@@ -42,7 +42,7 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
     let selecting = "describe, events, get, job list, node inspect, join-command, logs, node adopt, node approve, \
         node deny, node describe, node drain, node import, node list, node lock, node patch, node reboot, node remove, \
-        node replace, node restart-kubelet, node retry, node skip, node uncordon, node unlock, node wipe-disk, \
+        node replace, node restart-kubelet, node retry, node skip, node cordon, node uncordon, node unlock, node wipe-disk, \
         node bmc bind, node bmc import, node bmc unbind, node power status, node power on, node power off, \
         node power cycle, node provision, node reinstall, node release, node fence, node unfence, \
         agent upgrade, lock release, lock list, token create, token list, wait";

@@ -29,10 +29,10 @@ fn mk_observed(problem: &str) -> World {
     World { clusters: vec![cluster], ..World::default() }
 }
 
-const TABLE: &str = "ID                 NAME     ROLE      STARTED   HEALTHY   VERSION   PEER-URLS                NOTE\n\
-     8e9e05c52164694d   cp1      voter     yes       yes       3.6.5     https://192.0.2.1:2380   <none>\n\
-     8e9e22             cp2      voter     yes       no        <none>    https://192.0.2.1:2380   <none>\n\
-     f1                 <none>   learner   no        no        <none>    https://192.0.2.1:2380   being removed\n";
+const TABLE: &str = "ID                 NAME     ROLE      HEALTHY   VERSION   PEER-URLS                NOTE\n\
+     8e9e05c52164694d   cp1      voter     yes       3.6.5     https://192.0.2.1:2380   <none>\n\
+     8e9e22             cp2      voter     no        <none>    https://192.0.2.1:2380   <none>\n\
+     f1                 <none>   learner   no        <none>    https://192.0.2.1:2380   being removed\n";
 
 #[tokio::test]
 async fn etcd_list_shows_members_and_warns_if_the_member_list_is_stale() {

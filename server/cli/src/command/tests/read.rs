@@ -15,10 +15,10 @@ async fn nodes_are_sorted_by_name_with_unnamed_last() {
     assert_eq!(result.outcome, Ok(Exit::Done));
     assert_eq!(
         result.out,
-        "NAME   ROLE     PHASE             AGE   ATTEMPT   HOSTNAME    MESSAGE\n\
-         n1     worker   Ready             60s   1         localhost   <none>\n\
-         n2     worker   Joining           60s   1         localhost   <none>\n\
-         aa01   worker   PendingApproval   60s   1         localhost   <none>\n"
+        "NAME   ROLE     STATUS            VERSION   AGE\n\
+         n1     worker   Ready             <none>    60s\n\
+         n2     worker   Joining           <none>    60s\n\
+         aa01   worker   PendingApproval   <none>    60s\n"
     );
     assert_eq!(result.err, "");
 }
@@ -134,7 +134,7 @@ async fn node_watch_prints_the_header_once_and_then_only_changed_rows() {
     assert_eq!(
         lines,
         [
-            ["NAME", "ROLE", "PHASE"],
+            ["NAME", "ROLE", "STATUS"],
             ["n1", "worker", "Ready"],
             ["n2", "worker", "Joining"],
             ["aa01", "worker", "PendingApproval"],
@@ -143,7 +143,7 @@ async fn node_watch_prints_the_header_once_and_then_only_changed_rows() {
     );
     let column = |line: &str, word: &str| line.find(word).unwrap();
     let lines: Vec<&str> = out.lines().collect();
-    assert_eq!(column(lines[0], "PHASE"), column(lines[4], "Ready"));
+    assert_eq!(column(lines[0], "STATUS"), column(lines[4], "Ready"));
 }
 
 #[tokio::test]
@@ -225,7 +225,7 @@ async fn node_list_shows_the_message_of_a_pending_machine_only_if_it_resembles_a
         let node = &mut world.nodes[2];
         (node.next, node.from, node.message) = ("approve it".into(), "192.0.2.9".into(), "any words".into());
         node.matches_removed_node = matches_removed_node;
-        assert_eq!(run("get nodes", world).await.err.contains("any words"), matches_removed_node);
+        assert_eq!(run("get nodes -o wide", world).await.err.contains("any words"), matches_removed_node);
     }
 }
 

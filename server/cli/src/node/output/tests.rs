@@ -54,16 +54,16 @@ fn mk_waiting() -> Node {
 fn node_table_shows_the_id_of_a_node_that_has_no_name() {
     assert_eq!(
         node_table(&[mk_node(), mk_waiting()], false, noon()).render(false),
-        "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    MESSAGE\n\
-         n1     worker   Ready (simulated)   10m   1         localhost   <none>\n\
-         aa01   <none>   PendingApproval     5s    0         <none>      <none>\n"
+        "NAME   ROLE     STATUS              VERSION   AGE\n\
+         n1     worker   Ready (simulated)   <none>    10m\n\
+         aa01   <none>   PendingApproval     <none>    5s\n"
     );
 }
 
 #[test]
 fn table_marks_disconnected_nodes() {
     let disconnected = Disconnection { how: DisconnectCause::Silent.into(), since: ago(300 * 86_400) };
-    let table = node_table(&[Node { connected: false, disconnected: Some(disconnected), ..mk_node() }], false, noon())
+    let table = node_table(&[Node { connected: false, disconnected: Some(disconnected), ..mk_node() }], true, noon())
         .render(true);
     assert!(
         table.contains("[31mDisconnected (was Ready)")
@@ -82,24 +82,25 @@ fn table_marks_disconnected_nodes() {
 }
 
 #[test]
-fn wide_node_table_includes_the_identifiers_versions_and_hardware_of_each_node() {
+fn wide_node_table_includes_the_versions_and_updates_of_each_node() {
     let report = serde_json::json!({
-        "kubeletVersion": "v1.34.3", "containerRuntime": "containerd 2.1.9", "kernel": "6.12.9", "os": "Debian 13",
-        "linkSpeeds": { "a": 2500, "b": 25000, "c": 25000, "d": 100 }, "pendingUpdates": { "all": 12, "security": 3 },
+        "kubeletVersion": "v1.34.3", "containerRuntime": "containerd 2.1.9", "pendingUpdates": { "all": 12, "security": 3 },
     });
-    let node = Node {
-        configuration_generation: 3,
-        facts: Some(Facts { gpus: [("nvidia:2330".to_owned(), 8)].into(), ..mk_facts() }.into()),
-        preflight: Some(serde_json::from_value::<Preflight>(report).unwrap().into()),
-        ..mk_node()
-    };
+    let node = Node { preflight: Some(serde_json::from_value::<Preflight>(report).unwrap().into()), ..mk_node() };
     assert_eq!(
         node_table(&[node], true, noon()).render(false),
-        "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    ID     CLUSTER   POOL     FINGERPRINT   UUID   MAC                 \
-         ADDRESS     AGENT   GENERATION   KUBELET   RUNTIME              KERNEL   UPDATES           GPUS            LINKS                 OS          MESSAGE\n\
-         n1     worker   Ready (simulated)   10m   1         localhost   7f3c   prod      worker   sha256:abab   7a0f   52:54:00:12:34:ac   \
-         192.0.2.7   0.1.0   3            v1.34.3   containerd://2.1.9   6.12.9   12 (3 security)   8xnvidia:2330   2x25G,1x2.5G,1x100M   Debian 13   <none>\n"
+        "NAME   ROLE     STATUS              VERSION   AGE   POOL     ADDRESS     AGENT   RUNTIME              UPDATES           MESSAGE\n\
+         n1     worker   Ready (simulated)   v1.34.3   10m   worker   192.0.2.7   0.1.0   containerd://2.1.9   12 (3 security)   <none>\n"
     );
+}
+
+#[test]
+fn only_nodes_that_need_attention_are_explained() {
+    let explain = |node| Node { message: "why".into(), ..node }.explanation(noon());
+    assert_eq!(explain(mk_node()), None);
+    assert_eq!(explain(Node { phase: Phase::Failed.into(), ..mk_node() }).unwrap(), "n1: why");
+    let pending = Node { facts: Some(mk_facts().into()), ..mk_waiting() };
+    assert_eq!(explain(pending).unwrap(), "aa01 (host name localhost): why");
 }
 
 #[test]

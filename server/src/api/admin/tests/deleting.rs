@@ -9,7 +9,7 @@ use super::harness::{AdminHarness, apply, reason_code, spec};
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 
 fn delete(request_id: &str, cluster: &str, force: bool) -> DeleteClusterRequest {
-    DeleteClusterRequest { request_id: request_id.into(), cluster: cluster.into(), reason: String::new(), force }
+    DeleteClusterRequest { request_id: request_id.into(), cluster: cluster.into(), force, ..Default::default() }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -27,6 +27,7 @@ impl AdminHarness {
             cluster: "prod".into(),
             member: member.into(),
             reason: "its disk is new".into(),
+            dry_run: false,
         };
         Ok(self.admin.remove_etcd_member(self.request(body)).await?.into_inner())
     }

@@ -110,6 +110,7 @@ async fn pending_server_can_be_removed_but_the_last_voter_cannot() {
         server,
         reason: "not ours".into(),
         force,
+        dry_run: false,
     };
     let removed = served.admin.remove_server(served.request(remove("r1", 2, false))).await.unwrap().into_inner();
     assert_eq!(removed.state().as_str_name(), "Removed");

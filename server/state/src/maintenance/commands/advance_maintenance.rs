@@ -418,7 +418,11 @@ fn start_cycle(state: &mut State, cluster_id: &ClusterId, id: &NodeId, purpose: 
     let hold = (purpose == Purpose::Drain).then(|| Hold::requested(drain.clone(), now_ms));
     own.replace_cycle(Cycle { drain, now, hold, ..Cycle::new(purpose, Step::Draining, now_ms) });
     let required = (purpose == Purpose::Reboot && request.is_none()).then(msg::reboot_required);
-    let text = msg::drain_started(&cluster.describe_purpose(purpose), &required);
+    let text = if own.cycle.as_ref().is_some_and(Cycle::only_cordons) {
+        msg::cordon_started()
+    } else {
+        msg::drain_started(&cluster.describe_purpose(purpose), &required)
+    };
     state.node_event(false, Reason::MaintenanceStarted, text, id);
     if purpose == Purpose::Update {
         state.begin_probe(id);

@@ -24,7 +24,7 @@ use crate::{
 /// counted.
 const NAMES_MAX: usize = 20;
 
-/// Drains, reboots or uncordons nodes, retries their failed maintenance, or excludes them from a
+/// Cordons, drains, reboots or uncordons nodes, retries their failed maintenance, or excludes them from a
 /// rollout. The command applies to all given nodes or to none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -73,6 +73,8 @@ pub enum NodeAction {
     PatchRuntime,
     /// Compacts etcd, and defragments the control plane's member.
     Defragment,
+    /// Cordons the node like `Drain`, but evicts no Pod. A drain or other work of the node continues unchanged.
+    Cordon,
 }
 
 impl NodeAction {
@@ -81,14 +83,14 @@ impl NodeAction {
         if self == Self::Skip {
             Some(NewWork::NodeUpdate)
         } else {
-            matches!(self, Self::Drain | Self::Reboot).then_some(NewWork::Drain)
+            matches!(self, Self::Cordon | Self::Drain | Self::Reboot).then_some(NewWork::Drain)
         }
     }
 
     /// Returns the kind of operation that the action starts, if any.
     fn kind(self) -> Option<Kind> {
         match self {
-            Self::Drain => Some(Kind::Drain),
+            Self::Cordon | Self::Drain => Some(Kind::Drain),
             Self::Reboot => Some(Kind::Reboot),
             Self::Uncordon => Some(Kind::Uncordon),
             Self::RestartKubelet => Some(Kind::KubeletRestart),
@@ -105,7 +107,7 @@ impl NodeAction {
             Self::PatchSecurity => Some(OsUpdates::Security),
             Self::PatchRuntime => Some(OsUpdates::None),
             Self::Drain | Self::Reboot | Self::Uncordon | Self::Skip | Self::Retry | Self::RestartKubelet => None,
-            Self::Defragment => None,
+            Self::Defragment | Self::Cordon => None,
         }
     }
 
@@ -117,6 +119,12 @@ impl NodeAction {
 
 fn is_rebooting(cycle: &Cycle) -> bool {
     cycle.purpose == Purpose::Reboot && !cycle.is_ending()
+}
+
+/// Checks whether `node` stays cordoned until a user uncordons it, and has no further work queued.
+fn is_held(node: &Node) -> bool {
+    let own = &node.maintenance;
+    own.request.is_none() && own.cycle.as_ref().is_some_and(|cycle| !cycle.is_active() && cycle.hold.is_some())
 }
 
 impl MaintainNodes {
@@ -135,6 +143,8 @@ impl MaintainNodes {
             let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
             if undrained.is_some() {
                 node.maintenance.request = undrained;
+            } else if self.action == NodeAction::Cordon {
+                self.cordon(node, context.now_ms);
             } else if self.action.kind_with_steps().is_none() {
                 self.apply_to_node(
                     node,
@@ -174,7 +184,31 @@ impl MaintainNodes {
             let by_pool = |_: &State, cluster: &Cluster, node: &Node| (cluster.pool_index(node), Target::default());
             state.request_steps(kind, &self.nodes, &self.drain, by_pool);
         } else if let Some(kind) = self.action.kind() {
-            state.request_node_operations(kind, &self.nodes);
+            let is_done = |id: &NodeId| self.action == NodeAction::Cordon && state.nodes.get(id).is_some_and(is_held);
+            let nodes: BTreeSet<NodeId> = self.nodes.iter().filter(|id| !is_done(id)).cloned().collect();
+            state.request_node_operations(kind, &nodes);
+        }
+    }
+
+    /// Requests a drain that evicts nothing. Unlike a drain, it never changes the options of other work,
+    /// which would then run on a node that still has its Pods.
+    fn cordon(&self, node: &mut Node, now_ms: u64) {
+        let drain = DrainOptions { skip: Some(true), ..DrainOptions::default() };
+        let mut is_under_way = is_held(node);
+        let own = &mut node.maintenance;
+        if let Some(cycle) = &mut own.cycle {
+            cycle.hold.iter_mut().for_each(|hold| hold.interrupted = None);
+            if cycle.is_active() && !cycle.is_ending() {
+                cycle.keep_cordon(&drain, now_ms);
+                is_under_way = cycle.purpose == Purpose::Drain;
+            }
+        }
+        // `--now` must not hasten the evictions of a queued drain.
+        let has_other_request = own.request.as_ref().is_some_and(|request| request.drain != drain);
+        if !is_under_way && !has_other_request {
+            let (purpose, now) = (Purpose::Drain, self.now);
+            own.request =
+                Some(MaintenanceRequest { purpose, drain, now, skips_drain: false, allows_quorum_loss: false });
         }
     }
 
@@ -227,7 +261,9 @@ impl MaintainNodes {
                 msg::node_being_upgraded()
             }
             _ if !node.has_joined() && own.cycle.is_none() => msg::node_not_joined(),
-            NodeAction::Drain if is_queued(Purpose::Reboot) => msg::other_request_queued(&Purpose::Reboot),
+            NodeAction::Cordon | NodeAction::Drain if is_queued(Purpose::Reboot) => {
+                msg::other_request_queued(&Purpose::Reboot)
+            }
             NodeAction::Reboot
                 if is_queued(Purpose::Drain)
                     && !own.cycle.as_ref().is_some_and(is_rebooting)
@@ -239,11 +275,14 @@ impl MaintainNodes {
             NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
                 msg::diskless_control_plane()
             }
-            NodeAction::Reboot | NodeAction::Drain if own.failure.is_some() && !self.repeats_failed_drain(node) => {
+            NodeAction::Reboot | NodeAction::Cordon | NodeAction::Drain
+                if own.failure.is_some() && !self.repeats_failed_drain(node) =>
+            {
                 msg::last_job_failed()
             }
             NodeAction::Reboot => state.why_etcd_must_run(cluster, node, &self.undrained_reboot(state, &node.id)?)?,
             NodeAction::Patch | NodeAction::PatchSecurity | NodeAction::PatchRuntime => return None,
+            NodeAction::Cordon => return None,
             NodeAction::Drain | NodeAction::Uncordon | NodeAction::RestartKubelet | NodeAction::Defragment => {
                 return None;
             }
@@ -284,14 +323,15 @@ impl MaintainNodes {
                 cycle.keep_cordon(&self.drain, now_ms);
                 cycle.override_drain(&self.drain, Purpose::Drain);
                 cycle.now |= now && cycle.purpose == Purpose::Drain;
-                // The drain of other work may leave Pods that this one must evict.
-                own.request = request(Purpose::Drain).filter(|_| cycle.purpose != Purpose::Drain);
+                // A cordon, or the drain of other work, may leave Pods that this one must evict.
+                let leaves_pods = cycle.purpose != Purpose::Drain || cycle.only_cordons();
+                own.request = request(Purpose::Drain).filter(|_| leaves_pods);
             }
             (
                 NodeAction::RestartKubelet | NodeAction::Patch | NodeAction::PatchSecurity | NodeAction::PatchRuntime,
                 _,
             ) => {}
-            (NodeAction::Defragment, _) => {}
+            (NodeAction::Defragment | NodeAction::Cordon, _) => {}
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
             (NodeAction::Reboot, Some(cycle)) if is_rebooting(cycle) => {
                 cycle.override_drain(&self.drain, Purpose::Reboot);

@@ -79,7 +79,11 @@ impl Work for Drain {
         match node.maintenance.cycle.as_ref().filter(|cycle| cycle.purpose == Purpose::Drain && !cycle.is_ending()) {
             _ if is_queued(node, Purpose::Drain) => None,
             Some(cycle) if cycle.step != Step::Held => None,
-            Some(cycle) if cycle.drained_ms >= target.since_ms => Some(Outcome::Succeeded(msg::target_drained())),
+            Some(cycle) if cycle.drained_ms >= target.since_ms => Some(Outcome::Succeeded(if cycle.only_cordons() {
+                msg::target_cordoned()
+            } else {
+                msg::target_drained()
+            })),
             Some(_) | None => Some(Outcome::Failed(msg::target_withdrawn())),
         }
     }

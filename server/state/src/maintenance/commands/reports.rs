@@ -247,7 +247,8 @@ impl State {
         } else if cycle.purpose == Purpose::Drain {
             cycle.hold.iter_mut().for_each(|hold| hold.drain = cycle.drain.clone());
             cycle.enter(Step::Held, now_ms);
-            self.node_event(false, Reason::MaintenanceEnded, msg::node_drained(), id);
+            let text = if cycle.only_cordons() { msg::node_cordoned() } else { msg::node_drained() };
+            self.node_event(false, Reason::MaintenanceEnded, text, id);
         } else {
             cycle.enter(Step::Drained, now_ms);
         }
