@@ -42,15 +42,47 @@ get --output "$work/page.css" "$site/page.css"
 
 # The page is saved, because it would change while Chromium starts.
 shows() { get --output "$work/page.html" "$site$1" && grep -qE "$2" "$work/page.html"; }
-capture() { # NAME SCHEME PATH PATTERN
+capture() { # NAME SCHEME PATH PATTERN [HEIGHT]
     await "$4" shows "$3" "$4"
     sed -i "s|href=\"/page.css\"|href=page.css|; s|<html |<html style=color-scheme:$2 |" "$work/page.html"
     # Chromium's sandbox does not work as root.
-    chromium --headless --no-sandbox --user-data-dir="$work/chromium" --log-level=3 --hide-scrollbars --window-size=1440,820 \
+    chromium --headless --no-sandbox --user-data-dir="$work/chromium" --log-level=3 --hide-scrollbars --window-size="1440,${5:-820}" \
         --screenshot="docs/$1.png" "file://$work/page.html"
 }
 
 capture dashboard light / 'No problems.*Healthy'
+
+# The demo's cluster has no window, gate or add-on. The window and the gate would hold back the upgrade below.
+printf 'apiVersion: v1\nkind: Secret\nmetadata: { name: plugin }\n' >"$work/network.yaml"
+cat >"$work/demo.yaml" <<'YAML'
+apiVersion: muster/v1
+kind: Cluster
+metadata: { name: demo }
+spec:
+  kubernetes: { version: v1.36.2, endpoint: "198.18.0.1:6443" }
+  keyAlgorithm: ECDSA-P256
+  maintenance: ["Mon-Fri 22:00-04:00", "Sat,Sun 00:00-24:00"]
+  addons: [{ name: network, namespace: kube-system, files: [network.yaml] }]
+  pools:
+    - name: control-plane
+      role: control-plane
+      count: 3
+      admission: bound
+      nodes: [{ name: control-plane-1 }, { name: control-plane-2 }, { name: control-plane-3 }]
+    - name: worker
+      role: worker
+      count: 37
+      admission: token
+      names: hostname
+      healthGate: { objects: [{ resource: volumes.longhorn.io, namespace: longhorn-system, all: "status.robustness == 'healthy'" }] }
+YAML
+"$MUSTER_BINARIES/muster" cluster apply -f "$work/demo.yaml"
+"$MUSTER_BINARIES/muster" cluster snapshot take demo
+"$MUSTER_BINARIES/muster" cluster snapshot drill demo
+capture dashboard-cluster light /cluster/demo 'No problems.*Healthy.*Passed' 1340
+sed -i '/maintenance:/d; /healthGate:/d' "$work/demo.yaml"
+"$MUSTER_BINARIES/muster" cluster apply -f "$work/demo.yaml"
+
 echo Fails=update-kubelet >"${MUSTER_CONFIG%/*}/machines/worker-12/simulator.faults"
 operation=$("$MUSTER_BINARIES/muster" cluster upgrade --to v1.36.3 --yes --no-wait -o name)
 capture dashboard-operation dark "/$operation" '1 problem: the upgrade.*Stopped'

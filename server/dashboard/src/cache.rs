@@ -281,6 +281,13 @@ impl Records {
         self.clusters.values().find(|cluster| muster_cli::show::cluster_name(cluster) == name)
     }
 
+    /// Returns the only node of `cluster` that has this name or ID. An empty `cluster` means any.
+    pub(super) fn node_named(&self, cluster: &str, name: &str) -> Option<&Node> {
+        let has_name = |node: &&Node| !name.is_empty() && (node.name == name || node.id == name);
+        let mut found = self.machines().filter(has_name).filter(|node| cluster.is_empty() || node.cluster == cluster);
+        found.next().filter(|_| found.next().is_none())
+    }
+
     /// Checks whether the user is limited to some clusters.
     pub(super) fn is_limited(&self) -> bool {
         !self.status.user_clusters.is_empty()

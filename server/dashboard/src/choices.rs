@@ -50,9 +50,11 @@ fn all_pools(records: &Records, role: Role) -> Vec<Choice> {
     pools
 }
 
-/// Returns every pool as a `CLUSTER/POOL` option.
-pub(super) fn pools(records: &Records) -> Vec<Choice> {
-    require_selection(all_pools(records, Role::Admin))
+/// Returns the pools of `cluster`, or of all clusters, as `CLUSTER/POOL` options.
+pub(super) fn pools(records: &Records, cluster: Option<&str>) -> Vec<Choice> {
+    let mut options = all_pools(records, Role::Admin);
+    options.retain(|(_, pool_path)| cluster.is_none() || pool_path.split('/').next() == cluster);
+    require_selection(options)
 }
 
 /// Returns the worker pools as `CLUSTER/POOL` options.
@@ -60,9 +62,10 @@ pub(super) fn worker_pools(records: &Records) -> Vec<Choice> {
     require_selection(all_pools(records, Role::Approver))
 }
 
-/// Returns every cluster as an option.
-pub(super) fn clusters(records: &Records) -> Vec<Choice> {
-    let names = records.clusters.values().map(show::cluster_name);
+/// Returns the cluster `only`, or every cluster, as options.
+pub(super) fn clusters(records: &Records, only: Option<&str>) -> Vec<Choice> {
+    let all = records.clusters.values().map(show::cluster_name);
+    let names = all.filter(|name| only.is_none_or(|only| only == name.as_str()));
     require_selection(names.map(|name| (name.clone(), name)).collect())
 }
 

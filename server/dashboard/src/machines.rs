@@ -10,6 +10,9 @@ use muster_proto::enrolment::v1::Phase;
 use super::cache::{Records, now};
 use super::eta::time_left;
 
+/// One day, in seconds.
+const DAY: i64 = 24 * 3600;
+
 /// Formats the time since `unix_s` as a kubectl-style age.
 pub(super) fn age(unix_s: i64) -> String {
     age_since(unix_s, now())
@@ -156,23 +159,27 @@ pub(super) fn lock(records: &Records, lock: &ClusterLock) -> String {
     plain(&format!("{cluster}, {kind}: {holder}{then}"))
 }
 
+/// Formats a time that is `seconds` away, such as `in 9 years` or `3 days ago`.
+pub(super) fn relative_time(seconds: i64) -> String {
+    let units = [(365 * DAY, "years"), (30 * DAY, "months"), (DAY, "days"), (3600, "hours"), (60, "minutes")];
+    let distance = seconds.saturating_abs();
+    let (unit, name) = units.into_iter().find(|(unit, _)| distance >= 2 * unit).unwrap_or((1, "seconds"));
+    let count = distance / unit;
+    match seconds {
+        ..=-2 => format!("{count} {name} ago"),
+        -1..=1 => "now".to_owned(),
+        2.. => format!("in {count} {name}"),
+    }
+}
+
 /// Lists the certificates in the fleet status, soonest expiry first. Each entry contains a name,
 /// the time left (such as "in 9 years"), and whether less than 30 days are left.
 pub(super) fn certificates(records: &Records) -> Vec<(String, String, bool)> {
-    const DAY: i64 = 24 * 3600;
     let left = |at: &muster_proto::Timestamp| at.seconds.saturating_sub(now().as_second());
     let all = records.status.certificates.iter();
     let mut all: Vec<_> = all.filter_map(|one| Some((left(one.not_after.as_ref()?), &one.name))).collect();
     all.sort();
-    let words = |left: i64| {
-        let units = [(365 * DAY, "years"), (30 * DAY, "months"), (DAY, "days"), (3600, "hours"), (60, "minutes")];
-        match units.into_iter().find(|(unit, _)| left >= 2 * unit) {
-            Some((unit, name)) => format!("in {} {name}", left / unit),
-            None if left > 0 => "now".to_owned(),
-            None => "expired".to_owned(),
-        }
-    };
-    all.into_iter().map(|(left, name)| (plain(name), words(left), left < 30 * DAY)).collect()
+    all.into_iter().map(|(left, name)| (plain(name), relative_time(left), left < 30 * DAY)).collect()
 }
 
 /// Formats a token's scope: its cluster and, if set, its pool and node.

@@ -5,13 +5,16 @@
 //! characters visible.
 
 mod access;
+mod add_machine;
 mod approve;
 mod audit;
 mod cluster;
 mod compression;
+mod conditions;
 mod demo;
 mod forms;
 mod layout;
+mod links;
 mod logs;
 mod machine;
 mod machines;
@@ -165,6 +168,8 @@ pub fn router<G: Authenticator>(authenticator: G) -> Router {
         .route("/time", get(async |it: PageRequest, Query(params)| time::page(&it.view(), &params)))
         .route("/time.svg", get(picture))
         .route("/access", get(async |it: PageRequest| access::page(&it.view())))
+        .route("/users", get(access::users))
+        .route(add_machine::PATH, get(async |it: PageRequest, Query(params)| add_machine::page(&it.view(), &params)))
         .route("/approve", get(async |it: PageRequest| approve::page(&it.view())).post(forms::approve_all))
         .route("/action", post(forms::perform))
         .route("/token", post(forms::create_token))

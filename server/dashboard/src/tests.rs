@@ -2,6 +2,7 @@
 //! untrusted text, and scale.
 
 mod cluster;
+mod cluster_contents;
 mod forms;
 mod machines;
 mod maintenance;
@@ -229,6 +230,7 @@ async fn machine_reported_text_is_escaped_on_every_page() {
         "/time.svg",
         "/approve",
         "/access",
+        "/add-machine",
         "/machines",
         "/machine/000001",
         "/machines?q=%3Cimg%20src=x%3E",
@@ -296,8 +298,8 @@ async fn approval_and_token_forms_are_rejected_if_no_pool_is_selected() {
     let unplaced = Node { cluster: String::new(), pool: String::new(), ..mk_node(1, "PendingApproval") };
     add_with(&pages.fleet_cache, pools.map(|(name, role)| Pool::new(name, role)).to_vec(), [unplaced]);
     let (_, _, machine) = pages.get("/machine/000001").await;
-    let (_, _, access) = pages.get("/access").await;
-    for (page, field) in [(&machine, "place"), (&access, "pool")] {
+    let (_, _, adding) = pages.get("/add-machine").await;
+    for (page, field) in [(&machine, "place"), (&adding, "pool")] {
         assert!(page.contains(&format!(r#"name="{field}" required><option value="">"#)), "{page}");
     }
     let packed = machine.split_once(r#"name="machine" value=""#).unwrap().1.split('"').next().unwrap();
@@ -358,7 +360,7 @@ async fn offered_actions_match_user_role() {
             records.tokens.insert("t".into(), token);
         });
         let mut words = Vec::new();
-        for path in ["/", "/machine/000001", "/machine/000002", "/approve", "/access", "/time"] {
+        for path in ["/", "/machine/000001", "/machine/000002", "/approve", "/access", "/add-machine", "/time"] {
             let (status, _, text) = pages.get(path).await;
             assert!(status == 200 && text.contains("ann ") && text.contains("Sign out"), "{path}: {text}");
             let forms = text.split(r#"action="/"#).skip(1).filter_map(|rest| rest.split('"').next());
@@ -388,7 +390,7 @@ async fn refresh_does_not_repeat_reads_that_are_expensive_or_audited() {
     let (mut pages, _) = mk_seen_by(Role::Admin);
     add(&pages.fleet_cache, [mk_node(1, "Ready")]);
     pages.actions.close();
-    for path in ["/logs/000001?unit=kubelet", "/audit", "/upgrade?cluster=prod&to=v1.36.3"] {
+    for path in ["/logs/000001?unit=kubelet", "/audit", "/users", "/upgrade?cluster=prod&to=v1.36.3"] {
         let (status, _, text) = pages.get(path).await;
         assert!(status == 200 && text.contains("shutting down"), "{text}");
         let refresh = Request::get(path).header(header::HOST, pages.host()).header(header::IF_NONE_MATCH, "\"\"");

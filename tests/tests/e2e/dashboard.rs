@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::Applicant;
 use muster_tests::{
-    Browser, ClusterFile, EnrolmentEndpoint, LONG_TIMEOUT, SHORT_TIMEOUT, Server, eventually, eventually_async,
+    Browser, ClusterFile, EnrolmentEndpoint, LONG_TIMEOUT, Machine, SHORT_TIMEOUT, Server, eventually, eventually_async,
 };
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -227,19 +227,19 @@ async fn dashboard_shows_the_current_health_conditions_of_a_cluster() -> Result<
     let _dashboard = open_dashboard(&server, &browser).await?;
     wait_for_text_in(&browser, "#cluster-prod", &["Healthy"]).await?;
     browser.press("#cluster-prod h3 a").await?;
-    wait_for_text_in(&browser, "#condition-DNSReady", &["True"]).await?;
+    wait_for_text_in(&browser, "#condition-DNSReady", &["DNS is ready."]).await?;
     wait_for_text_in(&browser, "#versions tbody", &["cp1", "v1.36.2"]).await?;
     wait_for_text_in(&browser, "#etcd tbody", &["cp1", "voter"]).await?;
     wait_for_text_in(&browser, "#certificates", &["ca.crt"]).await?;
 
     plane.set_fault("DnsDown")?;
-    wait_for_text_in(&browser, "#condition-DNSReady", &["False", "NoEndpoints"]).await?;
+    wait_for_text_in(&browser, "#condition-DNSReady", &["DNS is not ready."]).await?;
     wait_for_text(&browser, SHORT_TIMEOUT, &["1 problem: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"])
         .await?;
     check_accessibility(&browser, "cluster").await?;
     browser.save_screenshot("cluster.png").await?;
     plane.set_fault("")?;
-    wait_for_text_in(&browser, "#condition-DNSReady", &["True"]).await?;
+    wait_for_text_in(&browser, "#condition-DNSReady", &["DNS is ready."]).await?;
     wait_for_text(&browser, SHORT_TIMEOUT, &["No problems"]).await?;
 
     confirm_action(&browser, &format!("#do-drain-{worker}"), "The drain was requested.").await?;
@@ -260,7 +260,7 @@ async fn dashboard_shows_the_current_health_conditions_of_a_cluster() -> Result<
     browser.press("#cluster-prod h3 a").await?;
     wait_for_text_in(&browser, "#nodes", &["cp1", "w1"]).await?;
     let buttons = browser
-        .run("arguments[0](document.querySelectorAll('#content :is(form, .confirm, #upgrade, #patch)').length)")
+        .run("arguments[0](document.querySelectorAll('#content :is(form, .confirm, #upgrade, #patch, #add-machine)').length)")
         .await?;
     ensure!(buttons == 0, "a viewer has {buttons} buttons");
     let said = browser.console().await?;
@@ -281,6 +281,125 @@ async fn check_page(browser: &Browser, words: &[&str]) -> Result<()> {
         ensure!(fits == true, "{words:?} is wider than {width} pixels");
     }
     Ok(())
+}
+
+/// Checks that each link of the page leads to a page and an anchor that exist, and that a link with
+/// the name of a machine or a cluster leads to the page with that heading.
+async fn check_links(browser: &Browser) -> Result<()> {
+    let script = r"
+        const wrong = async () => {
+            const found = [];
+            for (const link of [...document.querySelectorAll('#content a[href]')].map((it) => it.cloneNode(true))) {
+                const response = await fetch(link.href);
+                const page = new DOMParser().parseFromString(await response.text(), 'text/html');
+                const isName = /^\/(machine|cluster)\/[^/]+$/.test(link.pathname) && /^\S+$/.test(link.textContent);
+                const hasHeading = !isName || page.querySelector('h1')?.textContent === link.textContent;
+                const hasAnchor = !link.hash || page.getElementById(link.hash.slice(1));
+                if (!response.ok || !hasHeading || !hasAnchor) found.push(link.outerHTML);
+            }
+            return found;
+        };
+        wrong().then(arguments[0], (error) => arguments[0]([String(error)]));";
+    let found = browser.run(script).await?;
+    ensure!(found.as_array().is_some_and(Vec::is_empty), "{found:#}");
+    Ok(())
+}
+
+/// Waits until the page shows `error` exactly once. Its parts are updated separately.
+async fn check_stated_once(browser: &Browser, error: &str) -> Result<()> {
+    eventually_async(&format!("{error:?} once on the page"), SHORT_TIMEOUT, async || {
+        let text = browser.text().await.map_err(|error| error.to_string())?;
+        if text.matches(error).count() == 1 { Ok(()) } else { Err(text) }
+    })
+    .await
+}
+
+/// The end of a cluster file: a gate on its last pool, a window that is always open, and an add-on.
+const GATE_WINDOW_AND_ADDON: &str = r#"      healthGate:
+        settle: 1s
+        objects: [{ resource: volumes.longhorn.io, namespace: longhorn-system, all: "status.robustness == 'healthy'" }]
+  maintenance: ["00:00-24:00"]
+  addons: [{ name: cni, files: [cni.yaml] }]
+"#;
+
+/// Forms the cluster `prod` with [`GATE_WINDOW_AND_ADDON`], and a snapshot that has passed a drill.
+/// Returns the machines cp1, w1 and w2.
+fn form_complete_cluster(server: &Server) -> Result<Vec<Machine>> {
+    let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
+    let file = file.pool("new", "worker", "token", &[]).pool("w", "worker", "bound", &["w1", "w2"]);
+    let mut lines = file.apply(server)?;
+    lines.sort_by(|one, other| one.node.cmp(&other.node));
+    let mut machines = Vec::new();
+    for line in lines {
+        let mut machine = server.machine(&line.node)?;
+        machine.paste(&line.line, "")?;
+        machines.push(machine);
+    }
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=2", "--timeout", "2m"])?;
+    machines[0].report_fault(server, "Volume=healthy")?;
+    std::fs::write(server.home().join("cni.yaml"), "apiVersion: v1\nkind: Secret\nmetadata: { name: plugin }\n")?;
+    let path = server.home().join("prod.yaml");
+    std::fs::write(&path, file.text() + GATE_WINDOW_AND_ADDON)?;
+    server.done(&["cluster", "apply", "-f", &path.to_string_lossy()])?;
+    server.done(&["cluster", "snapshot", "take", "prod"])?;
+    server.done(&["cluster", "snapshot", "drill", "prod"])?;
+    Ok(machines)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs Chromium"]
+async fn cluster_page_is_complete_and_fits_a_phone_when_healthy_and_when_broken() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let browser = Browser::start(server.home()).await?;
+    let machines = form_complete_cluster(&server)?;
+    let _dashboard = open_dashboard(&server, &browser).await?;
+    browser.press("#cluster-prod h3 a").await?;
+    for (selector, words) in [
+        ("#pool-w", &["2 of 2", "1 at a time"][..]),
+        ("#available", &["v1.36.2", "1.37", "The next minor version"]),
+        ("#addon-cni", &["Ready", "1 object from", " ago"]),
+        ("#windows", &["00:00-24:00", "Open"]),
+        ("#gate-w", &["volumes.longhorn.io"]),
+        ("#last-snapshot", &["number ", " ago"]),
+        ("#last-drill", &["Passed", " ago"]),
+        ("#certificates", &["ca.crt", " years"]),
+    ] {
+        wait_for_text_in(&browser, selector, words).await?;
+    }
+    check_page(&browser, &["No problems", "Healthy"]).await?;
+    check_links(&browser).await?;
+    browser.save_screenshot("healthy.png").await?;
+
+    machines[0].report_fault(&server, "Volume=degraded")?;
+    machines[1].set_fault("Fails=reboot")?;
+    server.done(&["node", "reboot", "w1", "--yes", "--no-wait"])?;
+    wait_for_text_in(&browser, "#gate-w", &["Closed", "waits for its health gate"]).await?;
+    check_page(&browser, &["waits for a health gate"]).await?;
+    check_links(&browser).await?;
+
+    machines[0].report_fault(&server, "Volume=healthy")?;
+    wait_for_text_in(&browser, "#problems", &["has stopped"]).await?;
+    machines[0].set_fault("DnsDown")?;
+    check_page(&browser, &["DNS is not ready.", "Logs of w1"]).await?;
+    check_stated_once(&browser, "simulated failure").await?;
+    check_links(&browser).await?;
+    browser.save_screenshot("broken.png").await?;
+    browser.press(".open[href^='/logs/']").await?;
+    wait_for_text_in(&browser, ".crumbs:has(+ .title)", &["Machines", "w1"]).await?;
+    check_page(&browser, &["Jobs", "containerd"]).await?;
+
+    browser.press("nav a").await?;
+    check_page(&browser, &["Needs action", "DNS is not ready"]).await?;
+    browser.press("nav a[href='/machines']").await?;
+    check_page(&browser, &["3 of 3 machines", "Maintenance failed"]).await?;
+    browser.press("#add-machine").await?;
+    check_page(&browser, &["Create token", "Create join command"]).await?;
+    browser.type_into("select[name=pool]", "prod/new").await?;
+    browser.press("button.main").await?;
+    check_page(&browser, &["It is shown only once.", "Create token"]).await?;
+    let said = browser.console().await?;
+    ensure!(said.is_empty(), "{said:#?}");
+    browser.close().await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -312,6 +431,9 @@ async fn user_upgrades_the_demo_cluster_and_retries_a_failed_node() -> Result<()
     ensure!(!host.done(&["operation", "list"])?.contains("upgrade"), "an upgrade started without a review");
     browser.press("#start button").await?;
     check_page(&browser, &["Upgrade of demo", "Stopped", "control-planes", "kubelets", "worker-2"]).await?;
+    check_stated_once(&browser, "no space left on device").await?;
+    check_links(&browser).await?;
+    browser.press(".fix summary").await?;
     browser.press(".copy").await?;
     wait_for_text_in(&browser, "#toast", &["Copied"]).await?;
     std::fs::write(&faults, "")?;
@@ -336,6 +458,7 @@ async fn user_upgrades_the_demo_cluster_and_retries_a_failed_node() -> Result<()
         ("[href='/clusters']", &["Last snapshot", "v1.36.3"]),
         ("[href='/audit']", &["StartRollout", "RetryOperation", "CancelOperation"]),
         ("[href='/access']", &["Tokens"]),
+        ("[href='/users']", &["Access ends", "server-1"]),
         ("[href='/machines']", &["3 of 3 machines", "64 GiB", "rack-1"]),
         ("#machines tbody a", &["Identity"]),
         ("#logs", &["Jobs", "containerd"]),

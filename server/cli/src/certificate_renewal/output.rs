@@ -1,6 +1,5 @@
 //! Formatting of control plane certificates.
 
-use jiff::Timestamp;
 use muster_model::certificates::{CertificateKind, CertificateValidity};
 use muster_model::facts::Row;
 use muster_proto::admin::v1::{
@@ -28,18 +27,9 @@ fn end_s(certificate: &CertificateExpiry) -> i64 {
     certificate.not_after.as_ref().map_or(0, |end| end.seconds)
 }
 
-/// Formats the earliest expiry date of the cluster's control-plane certificates and CAs, as in
-/// `certificates until 2027-12-26`. Returns `None` if no node has reported an expiry date.
-pub fn certificates_until(cluster: &Cluster) -> Option<String> {
-    let planes = cluster.control_plane_certificates.iter();
-    let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.cas));
-    let first = Timestamp::from_second(all.map(end_s).min()?).ok()?;
-    Some(format!("certificates until {}", first.strftime("%Y-%m-%d")))
-}
-
 /// Returns table rows that show which certificates expire first on each control-plane node. The
 /// columns are node, certificate, expiry time and renewal status.
-pub fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
+fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
     let mut rows = Vec::new();
     for plane in &cluster.control_plane_certificates {
         let mut row = |first: &CertificateExpiry, renewal: String| {

@@ -1,14 +1,15 @@
-//! The access page: locks, tokens, certificates, and forms for adding a machine.
+//! The access pages: tokens, locks, certificates, servers and users.
 
 use maud::{Markup, html};
-use muster_cli::console::{format_timestamp, plain};
-use muster_proto::admin::v1::{Token, token::State as TokenState};
+use muster_cli::client::Session;
+use muster_cli::console::plain;
+use muster_cli::exit::Failure;
+use muster_proto::admin::v1::{ListUsersRequest, Token, User, UserList, token::State as TokenState};
 
 use super::layout::{self, Section};
-use super::{View, parts};
+use super::{PageRequest, View, parts};
 use crate::auth::Role;
 use crate::cache::Records;
-use crate::choices::{clusters, pools};
 use crate::machines;
 
 /// Maximum number of tokens listed. The limit is needed because every joining machine has its own
@@ -18,10 +19,7 @@ const TOKENS_MAX: usize = 100;
 pub(super) fn page(view: &View<'_>) -> Markup {
     let content = html! {
         h1 { "Access" }
-        @if view.may(Role::Admin) {
-            h2 { "Add a machine" }
-            @if view.clusters.is_empty() { p.quiet { "There is no cluster yet." } } @else { (forms(view)) }
-        }
+        (tabs(view, "/access"))
         section #tokens data-live { h2 { "Tokens" } (tokens(view)) }
         div.cards.halves {
             section #locks data-live { h2 { "Locks" } div.card { (locks(view)) } }
@@ -32,28 +30,61 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     layout::page(Section::Access, "Access", view, &content)
 }
 
+/// Renders the links between the access pages. A user who is limited to some clusters cannot list users.
+fn tabs(view: &View<'_>, current: &str) -> Markup {
+    html! {
+        @if !view.is_limited() {
+            nav.tabs aria-label="Access" {
+                @for (path, name) in [("/access", "Tokens and servers"), ("/users", "Users")] {
+                    a href=(path) aria-current=[(path == current).then_some("page")] { (name) }
+                }
+            }
+        }
+    }
+}
+
+async fn read_users(session: &Session) -> Result<UserList, Failure> {
+    session.call(async |client| client.users().list_users(ListUsersRequest::default()).await).await
+}
+
+pub(super) async fn users(it: PageRequest) -> Markup {
+    let listed = it.read_once(async move |session| read_users(session).await).await;
+    let view = &it.view();
+    let content = html! {
+        h1 { "Access" }
+        (tabs(view, "/users"))
+        @match &listed {
+            Some(Ok(list)) => {
+                (parts::table("Users", &["Name", "Role", "Clusters", "Added", "Access ends"], &html! { @for user in &list.items { (user_row(user)) } }))
+                @if !list.next_page_token.is_empty() { p.quiet { code { "muster get users" } " shows all." } }
+            },
+            Some(Err(failure)) => (parts::failure(failure)),
+            None => {},
+        }
+    };
+    layout::page(Section::Access, "Users", view, &content)
+}
+
+fn user_row(user: &User) -> Markup {
+    html! {
+        tr {
+            th scope="row" { (plain(&user.name)) @if !user.issuer.is_empty() { small { "through " (plain(&user.issuer)) } } }
+            td { (user.role().as_str_name()) }
+            td.text { @if user.clusters.is_empty() { "All" } @else { (plain(&user.clusters.join(", "))) } }
+            td { (parts::ago(user.added.as_ref())) }
+            td {
+                @if user.revoked.is_some() { "Revoked " (parts::ago(user.revoked.as_ref())) }
+                @else if user.expires.is_some() { (parts::until(user.expires.as_ref())) }
+                @else { "Never" }
+            }
+        }
+    }
+}
+
 fn locks(records: &Records) -> Markup {
     html! {
         @if records.locks.is_empty() { p.quiet { "No lock is held or awaited." } }
         ul { @for lock in records.locks.values() { li { (machines::lock(records, lock)) } } }
-    }
-}
-
-fn forms(records: &Records) -> Markup {
-    html! {
-        form.row.card method="post" action="/token" {
-            label { "Pool" (parts::select("pool", &pools(records))) }
-            label { "Machines" input type="number" name="uses" value="1" min="1" max="100000" required; }
-            button { "Create token" }
-            span.quiet { "for machines with Muster's agent; valid for up to a day" }
-        }
-        form.row.card method="post" action="/join-line" {
-            label { "Cluster" (parts::select("cluster", &clusters(records))) }
-            label { "Role" select name="role" { option value="worker" { "worker" } option value="control-plane" { "control plane" } } }
-            label { "Node name" input name="node" placeholder="the machine's host name"; }
-            button { "Create join command" }
-            span.quiet { "for a machine without an agent" }
-        }
     }
 }
 
@@ -66,13 +97,13 @@ fn tokens(view: &View<'_>) -> Markup {
         p.quiet { (live.len()) " usable, " (view.tokens.len() - live.len()) " spent, expired or revoked" }
         @if !live.is_empty() {
             div.scroll tabindex="0" role="region" aria-label="Tokens" { table {
-                thead { tr { th scope="col" { "Id" } th scope="col" { "For" } th.wide scope="col" { "State" } th.wide scope="col" { "Uses" } th.wide scope="col" { "Until" } @if has_buttons { th scope="col" { "Revoke" } } } }
+                thead { tr { th scope="col" { "Id" } th scope="col" { "For" } th.wide scope="col" { "State" } th.wide scope="col" { "Uses" } th.wide scope="col" { "Expires" } @if has_buttons { th scope="col" { "Revoke" } } } }
                 tbody { @for token in live.iter().take(TOKENS_MAX) { tr #{ "t-" (token.id) } {
                     th scope="row" { code { (plain(&token.id)) } }
                     td { (machines::token_scope(token)) span.narrow.quiet { (plain(&token.kind)) ", used " (muster_cli::token::output::uses(token)) } }
                     td.wide { (plain(&token.kind)) ", " (token.state().as_str_name()) }
                     td.wide { (muster_cli::token::output::uses(token)) }
-                    td.wide { (format_timestamp(token.expires.as_ref())) }
+                    td.wide { (parts::until(token.expires.as_ref())) }
                     @if has_buttons { td { @if may_revoke(token) {
                         (parts::confirmation("Revoke …", "No more machines can enrol with this token. This cannot be undone.", &parts::action(
                             "/access", "revoke", &token.id, &html! { button { "Revoke " (plain(&token.id)) } },

@@ -1,14 +1,17 @@
-//! The cluster page: conditions, components, certificates, snapshots and maintenance.
+//! The cluster page: its health, maintenance, pools, machines, add-ons, backups and control plane.
+
+mod addons;
+mod backups;
+mod configuration;
+mod control_plane;
+mod pools;
 
 use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use maud::{Markup, html};
-use muster_cli::certificate_renewal::output::control_plane_rows;
-use muster_cli::cluster::output::heading_version;
-use muster_cli::console::{format_timestamp, plain};
-use muster_cli::etcd::output::etcd_problem;
-use muster_cli::etcd_backup::output::snapshot_summary;
+use muster_cli::cluster::output::{heading_version, labels};
+use muster_cli::console::plain;
 use muster_cli::maintenance::output::{api_outage, maintenance_lines};
 use muster_cli::show;
 use muster_model::condition::NodeCondition;
@@ -16,9 +19,8 @@ use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
 
 use super::layout::{self, Section};
 use super::parts::{self, confirm, table};
-use super::{PageRequest, View, overview, problems};
+use super::{PageRequest, View, add_machine, conditions, overview, problems, versions};
 use crate::auth::Role;
-use crate::cache::now;
 use crate::machines::{StatusCategory, display_name, status_reason};
 use crate::racks::natural_sort_key;
 use crate::table::{Totals, select};
@@ -32,24 +34,37 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Response {
     let Some(cluster) = view.cluster(name) else { return layout::not_found(view, Section::Clusters, "cluster") };
     let nodes: Vec<&Node> = view.machines().filter(|it| it.cluster == name && !it.name.is_empty()).collect();
     let is_own = |id: &String| view.node(id).is_some_and(|node| node.cluster == name);
+    let spec = show::spec(cluster);
     let content = html! {
         p.crumbs { a href="/clusters" { "Clusters" } }
         div #cluster data-live {
             div.title { h1 { (plain(name)) } (health(cluster)) (actions(view, cluster, name)) }
+            p.quiet { (plain(&show::endpoint(cluster))) " " @for label in labels(cluster).split_terminator(',') { code.tag { (plain(label)) } " " } }
             (problems::list(view, |it| it.subject == name || it.nodes.iter().any(is_own)))
-            (problems::conditions(&cluster.conditions))
+            (conditions::section(view, name, &cluster.conditions))
             div.stats {
-                (parts::stat("Kubernetes", &heading_version(cluster), &html! { (plain(&show::endpoint(cluster))) }))
+                (parts::stat("Kubernetes", &heading_version(cluster), &versions::hint(view, cluster)))
                 (overview::totals(&Totals::of(nodes.iter().copied(), &view.verdict), name))
             }
             section.card #maintenance { (maintenance(view, cluster)) }
+            section #pools { h2 { "Pools" } (pools::table(view, &spec, &nodes)) }
             div.cards.halves {
-                section #versions { h2 { "API servers" } (versions(cluster)) }
-                section #etcd { h2 { "etcd members" } (etcd(cluster)) }
-                section #certificates { h2 { "Certificates" } (certificates(cluster)) }
-                section #snapshots { h2 { "etcd snapshots" } (snapshots(cluster)) }
+                section #available { h2 { "Available versions" } (versions::available(view, cluster)) }
+                section #addons { h2 { "Add-ons" } (addons::list(cluster)) }
+                section #windows { h2 { "Maintenance windows" } (pools::windows(cluster, &spec)) }
+                section #gates { h2 { "Health gates" } (pools::gates(cluster, &spec)) }
             }
-            section #nodes { h2 { "Machines" } (machines(view, name, &nodes)) }
+            section #backups { h2 { "Backups" } (backups::section(view, cluster, &spec)) }
+            section #nodes {
+                div.title.section { h2 { "Machines" } div.actions { (add_machine::button(view, name)) } }
+                (machines(view, name, &nodes))
+            }
+            div.cards.halves {
+                section #versions { h2 { "API servers" } (control_plane::api_servers(view, cluster, name)) }
+                section #etcd { h2 { "etcd members" } (control_plane::etcd(view, cluster, name)) }
+                section #certificates { h2 { "Certificates" } (control_plane::certificates(view, cluster, name)) }
+                section #configuration { h2 { "Configuration" } (configuration::card(cluster, &spec)) }
+            }
         }
     };
     layout::page(Section::Clusters, &format!("Cluster {name}"), view, &content).into_response()
@@ -91,17 +106,17 @@ pub(super) async fn kubeconfig(it: PageRequest, Path(name): Path<String>) -> Res
     }
 }
 
-/// Summarizes a cluster's conditions in a badge.
+/// Summarizes a cluster's health in a badge, which states its first failing condition.
 pub(super) fn health(cluster: &Cluster) -> Markup {
-    let kind = match cluster.conditions.iter().filter(|it| !show::is_healthy(it)).map(show::is_rolling_out).min() {
-        None => StatusCategory::Good,
-        Some(true) => return parts::badge(StatusCategory::InProgress, "Rolling out"),
-        Some(false) => StatusCategory::Bad,
-    };
-    if cluster.conditions.is_empty() {
-        parts::badge(StatusCategory::InProgress, "Not running yet")
-    } else {
-        parts::badge(kind, &muster_cli::show::condition::health(cluster))
+    let unhealthy = cluster.conditions.iter().filter(|it| !show::is_healthy(it));
+    match unhealthy.min_by_key(|it| (show::is_rolling_out(it), !show::is_failing(it))) {
+        Some(first) => parts::badge(conditions::category(first), &conditions::sentence(first)),
+        None if cluster.conditions.is_empty() => parts::badge(StatusCategory::InProgress, "Not running yet"),
+        // The conditions describe Kubernetes, which keeps running without the agent.
+        None if cluster.control_planes_disconnected > 0 => {
+            parts::badge(StatusCategory::Bad, "A control plane is disconnected")
+        }
+        None => parts::badge(StatusCategory::Good, "Healthy"),
     }
 }
 
@@ -110,15 +125,6 @@ pub(super) fn rollout_bar(cluster: &Cluster) -> Markup {
     html! { @if let Some(rollout) = show::running_rollout(cluster).filter(|rollout| !rollout.rotates_ca) {
         (parts::bar(if show::is_upgrade(rollout) { "Upgraded" } else { "Reconfigured" }, rollout.machines_done, rollout.machines))
     } }
-}
-
-/// Renders `rows` as a plain-text table, or "none known" if `rows` is empty. The first cell of each
-/// row is a row header.
-fn text_table<const N: usize>(label: &str, columns: [&str; N], rows: &[[String; N]]) -> Markup {
-    let cells = html! { @for row in rows { tr { @for (at, cell) in row.iter().enumerate() {
-        @if at == 0 { th scope="row" { (plain(cell)) } } @else { td { (plain(cell)) } }
-    } } } };
-    html! { @if rows.is_empty() { p.empty { (label) ": none known." } } @else { (table(label, &columns, &cells)) } }
 }
 
 fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
@@ -135,7 +141,7 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
             (rollout_bar(cluster))
             @if state.paused { p.ask { "Paused by a user." } }
             @for pause in &state.safety_pauses { p.bad { "Paused by Muster: " (parts::prose(&pause.message)) } }
-            @for line in &lines { p { (parts::prose(line)) } }
+            @for line in &lines { @if !problems::is_stated(view, &name, line) { p { (parts::prose(line)) } } }
             @if state.cordoned > 0 { p { "Cordoned machines: " (state.cordoned) } } @else if lines.is_empty() { p.quiet { "Nothing is in progress." } }
         }
         a.button #operations href={ "/operations?cluster=" (name) } { "Operations" }
@@ -168,6 +174,17 @@ pub(super) fn is_control_plane(node: &Node) -> bool {
     node.role == muster_model::Role::ControlPlane.word()
 }
 
+/// Renders a machine's maintenance step, and why it is not ready, unless a problem above says so.
+fn message(view: &View<'_>, node: &Node) -> Markup {
+    let (step, reason) = (show::step(node), status_reason(node));
+    let has_reason =
+        StatusCategory::of_node(node) != StatusCategory::Good && !problems::is_stated(view, &node.cluster, &reason);
+    html! {
+        @if step != Step::Idle { strong { (step.as_str_name()) } @if has_reason { ": " } }
+        @if has_reason { (parts::prose(&reason)) }
+    }
+}
+
 fn machines(view: &View<'_>, cluster: &str, all: &[&Node]) -> Markup {
     // Keep a row in place when its button is pressed, unless the list is truncated.
     let is_cut = all.len() > MACHINES_MAX;
@@ -185,73 +202,14 @@ fn machines(view: &View<'_>, cluster: &str, all: &[&Node]) -> Markup {
             td.tight { (plain(&node.role)) }
             td.tight { (parts::phase(node)) }
             td.wraps { @if let Some(ready) = show::find_condition(&node.conditions, NodeCondition::NodeReady) { (plain(&ready.message)) } }
-            td.text {
-                    @if show::step(node) != Step::Idle { strong { (show::step(node).as_str_name()) } ": " } @if StatusCategory::of_node(node) != StatusCategory::Good { (parts::prose(&status_reason(node))) } }
+            td.text { (message(view, node)) }
+            td { a href={ "/logs/" (node.id) } { "Logs" } }
             @if may_act { td { div.actions { (node_actions(view, node)) } } }
         }
     } };
-    let columns = ["Name", "Role", "Phase", "Node", "Message", "Actions"];
+    let columns = ["Name", "Role", "Phase", "Node", "Message", "Logs", "Actions"];
     html! {
         @if all.is_empty() { p.empty { "None yet." } } @else { (table("Machine table", &columns[..columns.len() - usize::from(!may_act)], &rows)) }
         @if is_cut { p { a href={ "/machines?cluster=" (cluster) "#table" } { "All " (all.len()) " machines" } } }
-    }
-}
-
-fn versions(cluster: &Cluster) -> Markup {
-    let row = |(node, version): (&String, &String)| {
-        [node.clone(), if version.is_empty() { "no answer".to_owned() } else { version.clone() }]
-    };
-    let mut rows: Vec<_> = cluster.api_server_versions.iter().map(row).collect();
-    rows.sort();
-    html! {
-        (text_table("API servers", ["API server", "Version"], &rows))
-        p.quiet { "Kubernetes " (plain(&muster_cli::cluster::output::versions(cluster, &show::spec(cluster).kubernetes.version))) }
-    }
-}
-
-fn etcd(cluster: &Cluster) -> Markup {
-    let rows = cluster.etcd.iter().flat_map(|etcd| &etcd.members).map(|it| {
-        let health = match (it.removing, it.started, it.healthy) {
-            (true, ..) => "being removed",
-            (_, false, _) => "not started",
-            (.., true) => "healthy",
-            (.., false) => "unhealthy",
-        };
-        [it.id.clone(), it.name.clone(), it.role.clone(), health.to_owned(), it.version.clone()]
-    });
-    html! {
-        @if let Some(problem) = cluster.etcd.as_ref().and_then(etcd_problem) { p.ask { (plain(&problem)) } }
-        (text_table("Members", ["ID", "Name", "Role", "Health", "Version"], &rows.collect::<Vec<_>>()))
-    }
-}
-
-fn certificates(cluster: &Cluster) -> Markup {
-    let authorities = cluster.certificates.iter();
-    let authorities = authorities.map(|it| {
-        [
-            "CA".to_owned(),
-            it.name.clone(),
-            format_timestamp(it.not_after.as_ref()),
-            "muster cluster rotate-ca".to_owned(),
-        ]
-    });
-    let rows: Vec<_> = control_plane_rows(cluster).into_iter().chain(authorities).collect();
-    text_table("Expiry dates", ["Owner", "First to expire", "Expires", "Renewal"], &rows)
-}
-
-fn snapshots(cluster: &Cluster) -> Markup {
-    let rows = cluster.snapshots.iter().flat_map(|all| all.items.iter().rev()).map(|it| {
-        let size = indicatif::HumanBytes(it.bytes).to_string();
-        [
-            it.number.to_string(),
-            format_timestamp(it.taken.as_ref()),
-            it.node_name.clone(),
-            size,
-            it.servers.len().to_string(),
-        ]
-    });
-    html! {
-        (text_table("Snapshots", ["Number", "Taken", "Node", "Size", "Copies"], &rows.collect::<Vec<_>>()))
-        p.quiet { (plain(&snapshot_summary(cluster, now()))) }
     }
 }

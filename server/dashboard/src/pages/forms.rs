@@ -11,7 +11,7 @@ use muster_cli::node::NodeAction;
 use muster_proto::admin::v1::{CreateJoinCommandRequest, CreateTokenRequest};
 use serde::Deserialize;
 
-use super::approve;
+use super::{add_machine, approve};
 use crate::actions::{Action, ActionOutcome};
 use crate::auth::Viewer;
 use crate::notices::Notice;
@@ -73,7 +73,7 @@ fn not_chosen(field: &str) -> Failure {
 /// A submitted request for a token or a join command.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct AccessForm {
+pub(super) struct AddMachineForm {
     /// The pool, as `CLUSTER/POOL`.
     pool: String,
     uses: u32,
@@ -82,20 +82,23 @@ pub(super) struct AccessForm {
     node: String,
 }
 
-pub(super) async fn create_token(Extension(it): Extension<Viewer>, Form(form): Form<AccessForm>) -> Response {
+pub(super) async fn create_token(Extension(it): Extension<Viewer>, Form(form): Form<AddMachineForm>) -> Response {
     let Some((cluster, pool)) = form.pool.split_once('/') else {
-        return redirect_with_result(&it, "/access", Err(not_chosen("pool")));
+        return redirect_with_result(&it, add_machine::PATH, Err(not_chosen("pool")));
     };
     let (cluster, pool) = (cluster.to_owned(), pool.to_owned());
     let request =
         CreateTokenRequest { cluster, pool, uses: form.uses, ttl_seconds: TOKEN_TTL, ..CreateTokenRequest::default() };
-    redirect_with_result(&it, "/access", it.actions.submit(Action::CreateToken(request)).await)
+    redirect_with_result(&it, add_machine::PATH, it.actions.submit(Action::CreateToken(request)).await)
 }
 
-pub(super) async fn create_join_command(Extension(it): Extension<Viewer>, Form(form): Form<AccessForm>) -> Response {
-    let AccessForm { cluster, role, node: node_name, .. } = form;
+pub(super) async fn create_join_command(
+    Extension(it): Extension<Viewer>,
+    Form(form): Form<AddMachineForm>,
+) -> Response {
+    let AddMachineForm { cluster, role, node: node_name, .. } = form;
     if cluster.is_empty() {
-        return redirect_with_result(&it, "/access", Err(not_chosen("cluster")));
+        return redirect_with_result(&it, add_machine::PATH, Err(not_chosen("cluster")));
     }
     let request = CreateJoinCommandRequest {
         request_id: request_id(),
@@ -104,7 +107,7 @@ pub(super) async fn create_join_command(Extension(it): Extension<Viewer>, Form(f
         node_name,
         ..CreateJoinCommandRequest::default()
     };
-    redirect_with_result(&it, "/access", it.actions.submit(Action::CreateJoinCommand(request)).await)
+    redirect_with_result(&it, add_machine::PATH, it.actions.submit(Action::CreateJoinCommand(request)).await)
 }
 
 /// Stores the result of an action and redirects the browser to `back`.

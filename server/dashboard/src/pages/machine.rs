@@ -11,7 +11,8 @@ use muster_proto::admin::v1::{Node, maintain_nodes_request::Action};
 use muster_proto::enrolment::v1::Phase;
 
 use super::layout::{self, Section};
-use super::{PageRequest, View, approve, cluster, parts, problems, tiles, time};
+use super::links::{self, Part, Topic};
+use super::{PageRequest, View, approve, cluster, conditions, parts, problems, tiles, time};
 use crate::auth::Role;
 use crate::choices::{consequence, may_approve, operations, role_to_admit};
 use crate::{machines, machines::age, machines::display_name, machines::format_duration_ms, machines::since};
@@ -32,14 +33,17 @@ fn page(view: &View<'_>, node: &Node) -> Markup {
     let (name, is_approvable) = (display_name(node), may_approve(node, view.role()));
     let is_own = |problem: &Problem| !is_approvable && problem.nodes.contains(&node.id);
     let has_fix = is_approvable || view.verdict.problems.iter().any(is_own);
+    let reason = machines::status_reason(node);
+    let is_stated = view.verdict.problems.iter().any(|it| is_own(it) && problems::states(it, &reason));
+    let topic = Topic { cluster: &node.cluster, part: Part::Conditions };
     let content = html! {
         p.crumbs { a href="/machines" { "Machines" } (parts::cluster_link(&node.cluster)) }
         div #machine data-live {
             div.title { h1 { (name) } (parts::phase(node)) (actions(view, node)) }
-            p.quiet { (muster_cli::node::output::shown_phase(node)) " for " (age(since(node))) ": " (parts::prose(&machines::status_reason(node))) }
+            p.quiet { (muster_cli::node::output::shown_phase(node)) " for " (age(since(node))) @if !is_stated { ": " (parts::prose(&reason)) } }
             (problems::list(view, is_own))
-            @if !node.next.is_empty() && !has_fix && view.may(role_to_admit(&node.role)) { (parts::command(&node.next)) }
-            (problems::conditions(&node.conditions))
+            @if !node.next.is_empty() && !has_fix && view.may(role_to_admit(&node.role)) { (links::command(view, topic, &node.next)) }
+            (conditions::section(view, &node.cluster, &node.conditions))
         }
         @if is_approvable { (approve::form(view, node)) }
         div.cards.halves.spaced #facts data-live {
@@ -50,7 +54,7 @@ fn page(view: &View<'_>, node: &Node) -> Markup {
             }
         }
         section #timeline data-live { h2 { "Timeline" } (time::frame(&time::node_timeline(node))) }
-        section #events data-live { h2 { "Events" } (parts::events(view.events_of(node).take(EVENTS))) }
+        section #events data-live { h2 { "Events" } (parts::events(view, view.events_of(node).take(EVENTS))) }
     };
     layout::page(Section::Machines, &name, view, &content)
 }

@@ -43,7 +43,7 @@ pub(super) struct TableQuery {
 
 pub(super) fn page(view: &View<'_>, params: &TableQuery) -> Markup {
     let content = html! {
-        div.title { h1 { "Machines" } (overview::approval_link(view)) }
+        div.title { h1 { "Machines" } (overview::machine_actions(view)) }
         div.beside {
             div #table { (search(view, params)) div #machines data-live { (rows(view, params)) } }
             (tiles::picture(view, &params.search))
@@ -131,7 +131,7 @@ fn row(node: &Node) -> Markup {
                 small { (plain(facts.addresses.first().map_or("", String::as_str))) " " (other_host_name(node)) }
             }
             td { (status(node)) }
-            td { (plain(&node.cluster)) small { (plain(&node.pool)) } }
+            td { (parts::cluster_link(&node.cluster)) small { (plain(&node.pool)) } }
             td {
                 @if facts.cpus > 0 { (facts.cpus) } @else { "–" }
                 @if gpus > 0 { " + " (gpus) " GPU" }

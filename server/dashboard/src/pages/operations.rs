@@ -14,9 +14,10 @@ use muster_proto::admin::v1::{Node, Operation, Rollout, node_maintenance::Step, 
 use serde::Deserialize;
 
 use super::layout::{self, Section};
+use super::links::{Part, Topic};
 use super::{PageRequest, View, cluster, machines, parts, problems, time};
 use crate::auth::Role;
-use crate::machines::{StatusCategory, format_duration_ms, now_ms};
+use crate::machines::{StatusCategory, format_duration_ms, now_ms, status_reason};
 use crate::racks::natural_sort_key;
 use crate::timeline::TimelineChart;
 use crate::timeline::maintenance::ms;
@@ -185,7 +186,7 @@ fn progress(view: &View<'_>, it: &Operation) -> Markup {
         @if let Some(problem) = &it.stopped {
             div.card.problem.bad {
                 p { (parts::prose(&problem.summary())) }
-                (problems::fix(&problem.fix))
+                (problems::fix(view, Topic { cluster: &it.cluster, part: Part::about(problem) }, &problem.fix))
             }
         }
         @if it.done { p { (parts::prose(&it.message)) } }
@@ -193,6 +194,11 @@ fn progress(view: &View<'_>, it: &Operation) -> Markup {
         @if let Some(own) = rollout.and(view.cluster(&it.cluster)) { (cluster::rollout_bar(own)) }
         (stages(it, rollout))
     }
+}
+
+/// Checks whether `message` is part of the reason why the operation has stopped, which its page shows first.
+fn is_stated(it: &Operation, message: &str) -> bool {
+    it.stopped.as_ref().is_some_and(|problem| problems::states(problem, message))
 }
 
 /// Renders the stages on a common time axis, and what the current one waits for. Only a rollout
@@ -207,7 +213,8 @@ fn stages(it: &Operation, rollout: Option<&Rollout>) -> Markup {
         all.push((&it.r#type, &it.stage, began));
     }
     let progress = muster_cli::operation::progress_summary(it);
-    let activities: Vec<&String> = [&progress].into_iter().chain(&it.waits).filter(|text| !text.is_empty()).collect();
+    let waits = it.waits.iter().filter(|wait| !is_stated(it, wait));
+    let activities: Vec<&String> = [&progress].into_iter().chain(waits).filter(|text| !text.is_empty()).collect();
     let x = |time: u64| (time - began) * TRACK / (end - began).max(1);
     html! {
         ol.stages {
@@ -247,7 +254,7 @@ fn nodes(view: &View<'_>, it: &Operation) -> Markup {
                 tr {
                     th scope="row" { (parts::machine_link(node)) }
                     td { (show::step(node).as_str_name()) }
-                    td.text { (machines::status(node)) }
+                    td.text { @if is_stated(it, &status_reason(node)) { (parts::phase(node)) } @else { (machines::status(node)) } }
                     td { a href={ "/logs/" (node.id) } { "Logs" } }
                 }
             } }))
@@ -259,9 +266,9 @@ fn nodes(view: &View<'_>, it: &Operation) -> Markup {
             h2 { "Results" }
             (parts::table("Results", &["Node", "Outcome", "Message"], &html! { @for target in results.iter().take(ROWS_MAX) {
                 tr {
-                    th scope="row" { (plain(&target.node_name)) }
+                    th scope="row" { (parts::id_link(view, &target.node, &target.node_name)) }
                     td { (parts::badge(outcome_category(target.outcome()), target.outcome().as_str_name())) }
-                    td.text { (parts::prose(&target.message)) }
+                    td.text { @if !is_stated(it, &target.message) { (parts::prose(&target.message)) } }
                 }
             } }))
             @if results.len() > ROWS_MAX { p.quiet { code { "muster operation describe " (it.id) } " lists all " (results.len()) "." } }

@@ -1,7 +1,6 @@
 //! The overview and the list of clusters.
 
 use maud::{Markup, html};
-use muster_cli::certificate_renewal::output::certificates_until;
 use muster_cli::cluster::output::{heading_version, labels};
 use muster_cli::console::plain;
 use muster_cli::etcd_backup::output::snapshot_summary;
@@ -12,7 +11,7 @@ use muster_model::release::versions::EXAMPLE_RELEASE;
 use muster_proto::admin::v1::Cluster;
 
 use super::layout::{self, Section};
-use super::{View, cluster, parts, problems, tiles, versions};
+use super::{View, add_machine, cluster, parts, problems, tiles, versions};
 use crate::choices::may_approve;
 use crate::machines::{expected_count, progress_summary};
 use crate::table::{Search, Totals};
@@ -26,7 +25,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     let all = sorted(view);
     let healthy = html! { (all.iter().filter(|it| is_healthy(it)).count()) " healthy" };
     let content = html! {
-        div.title { h1 { "Overview" } (approval_link(view)) }
+        div.title { h1 { "Overview" } (machine_actions(view)) }
         div #needs data-live { (problems::list(view, |_| true)) }
         div.stats #totals data-live {
             (parts::stat("Clusters", &all.len().to_string(), &healthy))
@@ -42,7 +41,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
             div { h2 { "Machines" } (tiles::picture(view, &Search::default())) }
         }
         (versions::section(view))
-        section #events data-live { h2 { "Recent events" } (parts::events(view.events.iter().rev().take(EVENTS))) }
+        section #events data-live { h2 { "Recent events" } (parts::events(view, view.events.iter().rev().take(EVENTS))) }
     };
     layout::page(Section::Overview, "Overview", view, &content)
 }
@@ -61,19 +60,22 @@ pub(super) fn totals(totals: &Totals, cluster: &str) -> Markup {
     }
 }
 
-/// Renders a link to the bulk approval page if several machines are pending.
-pub(super) fn approval_link(view: &View<'_>) -> Markup {
+/// Renders the button that adds a machine, and a link to the bulk approval page if several are pending.
+pub(super) fn machine_actions(view: &View<'_>) -> Markup {
     let role = view.role();
     let waiting = view.machines().filter(|node| may_approve(node, role)).count();
     html! {
         div.actions #pending data-live {
             @if waiting > 1 { a.button.main #together href="/approve" { "Review the " (waiting) " pending machines" } }
+            (add_machine::button(view, ""))
         }
     }
 }
 
 fn is_healthy(cluster: &Cluster) -> bool {
-    !cluster.conditions.is_empty() && cluster.conditions.iter().all(show::is_healthy)
+    !cluster.conditions.is_empty()
+        && cluster.conditions.iter().all(show::is_healthy)
+        && cluster.control_planes_disconnected == 0
 }
 
 /// Returns the clusters, starting with those that are unhealthy or changing.
@@ -108,10 +110,18 @@ fn card(view: &View<'_>, it: &Cluster) -> Markup {
             div.title { h3 { (parts::cluster_link(&name)) } span.quiet { (plain(&heading_version(it))) } (cluster::health(it)) }
             (readiness(view, it))
             p.quiet { (progress_summary(view, &view.verdict, it)) }
-            @for line in maintenance_lines(it).iter().take(2) { p.quiet { (parts::prose(line)) } }
+            @for line in maintenance_lines(it).iter().filter(|line| !problems::is_stated(view, &name, line)).take(2) { p.quiet { (parts::prose(line)) } }
             @for warning in &it.warnings { p.ask { (parts::prose(warning)) } }
         }
     }
+}
+
+/// Renders when the first of the certificates that a cluster's control planes report expires.
+fn certificate_expiry(cluster: &Cluster) -> Markup {
+    let planes = cluster.control_plane_certificates.iter();
+    let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.cas));
+    let first = all.filter_map(|it| it.not_after).min_by_key(|at| at.seconds);
+    html! { @if first.is_some() { "First certificate expiry: " (parts::until(first.as_ref())) } }
 }
 
 pub(super) fn clusters_page(view: &View<'_>) -> Markup {
@@ -120,7 +130,7 @@ pub(super) fn clusters_page(view: &View<'_>) -> Markup {
             @let name = show::cluster_name(it);
             tr #{ "cluster-" (name) } {
                 th scope="row" { (parts::cluster_link(&name)) small { (plain(&show::endpoint(it))) } small { (plain(&labels(it))) } }
-                td { (cluster::health(it)) small { (certificates_until(it).unwrap_or_default()) } }
+                td { (cluster::health(it)) small { (certificate_expiry(it)) } }
                 td { (plain(&heading_version(it))) }
                 td { (readiness(view, it)) }
                 td.text { (plain(&snapshot_summary(it, crate::cache::now()))) }

@@ -11,7 +11,7 @@ use muster_proto::enrolment::v1::Phase;
 use super::{View, layout};
 use crate::cache::now;
 use crate::choices::Choice;
-use crate::machines::{StatusCategory, display_name};
+use crate::machines::{StatusCategory, display_name, relative_time};
 
 /// Renders a page that contains no fleet data.
 pub(super) fn bare(title: &str, content: &Markup) -> Markup {
@@ -139,6 +139,16 @@ pub(super) fn machine_link(node: &Node) -> Markup {
     html! { a href={ "/machine/" (node.id) } { (display_name(node)) } }
 }
 
+/// Renders a node's name, as a link if `cluster` has such a machine.
+pub(super) fn node_link(view: &View<'_>, cluster: &str, name: &str) -> Markup {
+    view.node_named(cluster, name).map_or_else(|| html! { (plain(name)) }, machine_link)
+}
+
+/// Renders `name` as a link to the machine `id`, unless that machine has been removed.
+pub(super) fn id_link(view: &View<'_>, id: &str, name: &str) -> Markup {
+    view.node(id).map_or_else(|| html! { span.quiet { (plain(name)) } }, machine_link)
+}
+
 /// Renders a command with a button that copies it.
 pub(super) fn command(text: &str) -> Markup {
     html! { div.command { code { (plain(text)) } button.copy type="button" { "Copy" } } }
@@ -170,20 +180,26 @@ pub(super) fn ago(at: Option<&muster_proto::Timestamp>) -> Markup {
     html! { @if at.is_some() { span.quiet.tight title=(format_timestamp(at)) { (console::age(at, now())) " ago" } } }
 }
 
+/// Renders how far away a deadline is, with the time as a tooltip.
+pub(super) fn until(at: Option<&muster_proto::Timestamp>) -> Markup {
+    let words = at.map(|at| relative_time(at.seconds.saturating_sub(now().as_second())));
+    html! { @if let Some(words) = words { span.tight title=(format_timestamp(at)) { (words) } } }
+}
+
 /// Renders the reason why a part of a page could not be read.
 pub(super) fn failure(failure: &Failure) -> Markup {
     html! { p.lost { (prose(&failure.message)) } }
 }
 
 /// Renders a list of events.
-pub(super) fn events<'a>(events: impl Iterator<Item = &'a Event>) -> Markup {
+pub(super) fn events<'a>(view: &View<'_>, events: impl Iterator<Item = &'a Event>) -> Markup {
     let mut events = events.peekable();
     html! {
         @if events.peek().is_none() { p.empty { "None since yesterday." } } @else {
             ul.card.feed { @for event in events {
                 li {
                     strong.ask[event.r#type() == Type::Warning] { (event.reason().as_str_name()) }
-                    span { span.quiet { (plain(&event.node_name)) } " " (prose(&event.message)) }
+                    span { (id_link(view, &event.node_id, &event.node_name)) " " (prose(&event.message)) }
                     (ago(event.at.as_ref()))
                 }
             } }

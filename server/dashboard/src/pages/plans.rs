@@ -22,7 +22,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::forms::redirect_with_result;
 use super::layout::{self, Section};
-use super::{PageRequest, View, machines, parts};
+use super::{PageRequest, View, machines, parts, versions};
 use crate::actions::ActionOutcome;
 use crate::auth::Role;
 use crate::racks::natural_sort_key;
@@ -133,7 +133,8 @@ pub(super) async fn show_upgrade(it: PageRequest, Query(query): Query<UpgradeQue
         return layout::not_found(view, Section::Clusters, "cluster");
     };
     let fields = html! {
-        label { "Target version" input name="to" value=(query.to) placeholder={ "Newer than " (plain(&cluster.running_version)) } required; }
+        label { "Target version" input name="to" list="releases" value=(query.to) placeholder={ "Newer than " (plain(&cluster.running_version)) } required; }
+        datalist #releases { @for release in versions::newer_releases(view, cluster) { option value=(plain(&release.version)) {} } }
         label { "Intermediate versions" input name="via" value=(query.via) placeholder="One per skipped minor"; }
         div {
             label.tick { input type="checkbox" name="now" value="true" checked[query.now]; "Ignore the maintenance window" }
@@ -146,7 +147,11 @@ pub(super) async fn show_upgrade(it: PageRequest, Query(query): Query<UpgradeQue
     let plan = match &planned {
         Some(Ok((_, plan, digest))) => upgrade_plan(view, plan, digest),
         Some(Err(failure)) => parts::failure(failure),
-        None => html! { p.empty { "Enter a version to see the plan. Nothing changes until you start it." } },
+        None => html! {
+            p.empty { "Enter a version to see the plan. Nothing changes until you start it." }
+            h2 { "Available versions" }
+            (versions::available(view, cluster))
+        },
     };
     page(view, ("Upgrade Kubernetes", &query.cluster), &fields, &plan)
 }

@@ -1,11 +1,11 @@
-//! Problems and conditions. What is unhealthy comes first, and what is healthy takes one line.
+//! Problems, each with its cause and its fix.
 
 use maud::{Markup, html};
 use muster_cli::console::plain;
-use muster_cli::show;
 use muster_cli::verdict::{Kind, Problem, Severity};
-use muster_proto::admin::v1::{Condition, FixStep, condition::Status};
+use muster_proto::admin::v1::FixStep;
 
+use super::links::{self, Part, Topic};
 use super::{View, parts};
 use crate::choices::may_approve;
 use crate::machines::{StatusCategory, status_reason};
@@ -41,12 +41,17 @@ fn card(view: &View<'_>, problem: &Problem) -> Markup {
         (_, Some(id)) => Some(format!("/machine/{id}")),
         _ => view.cluster(&problem.subject).map(|_| format!("/cluster/{}", problem.subject)),
     };
+    let cluster = match view.cluster(&problem.subject) {
+        Some(_) if node.is_none() => problem.subject.as_str(),
+        _ => node.and_then(|id| view.node(id)).map_or("", |it| it.cluster.as_str()),
+    };
+    let topic = Topic { cluster, part: Part::about(problem) };
     let kind = StatusCategory::of_severity(Some(problem.severity()));
     html! {
         div.card.problem.(parts::class(kind)) {
             div {
                 h3 { @if let Some(link) = link { a href=(link) { (problem.heading()) } } @else { (problem.heading()) } }
-                p { @if let Some(node) = only { (parts::prose(&status_reason(node))) } @else { (problem.reason) } }
+                p { @if let Some(node) = only { (parts::prose(&status_reason(node))) } @else { (cause(problem)) } }
                 @if !problem.effects.is_empty() { p.quiet { "Effects: " (problem.effects.join("; ")) } }
             }
             // Link to the approval page instead of showing the equivalent command.
@@ -54,20 +59,26 @@ fn card(view: &View<'_>, problem: &Problem) -> Markup {
                 p { a.button href={ "/machine/" (node.id) } { "Review its key, then approve or deny it" } }
             } @else if waiting.is_some() {
                 p { a.button href="/approve" { "Review their keys and approve them" } }
-            } @else { (fix(&problem.fix)) }
+            } @else { (fix(view, topic, &problem.fix)) }
         }
     }
 }
 
-/// Renders a fix up to its first command. The rest is collapsed.
-pub(super) fn fix(steps: &[FixStep]) -> Markup {
+/// Returns a problem's cause without the names of its condition, which the heading says in words.
+fn cause(problem: &Problem) -> &str {
+    let split = problem.condition.as_ref().and_then(|kind| problem.reason.rsplit_once(format!("{kind} is ").as_str()));
+    split.map_or(problem.reason.as_str(), |(message, _)| message.trim_end_matches("; "))
+}
+
+/// Renders a fix up to its first command or link. The rest is collapsed.
+pub(super) fn fix(view: &View<'_>, topic: Topic<'_>, steps: &[FixStep]) -> Markup {
     let (mut first, mut rest, mut has_command) = (Vec::new(), Vec::new(), false);
     for step in steps {
         if !step.text.is_empty() {
             if has_command { &mut rest } else { &mut first }.push(html! { p.quiet { (plain(&step.text)) } });
         }
         for command in &step.commands {
-            if has_command { &mut rest } else { &mut first }.push(parts::command(command));
+            if has_command { &mut rest } else { &mut first }.push(links::command(view, topic, command));
             has_command = true;
         }
     }
@@ -79,39 +90,15 @@ pub(super) fn fix(steps: &[FixStep]) -> Markup {
     }
 }
 
-/// Renders the unhealthy conditions as a table, and the healthy ones as one line that expands.
-pub(super) fn conditions(all: &[Condition]) -> Markup {
-    let (healthy, unhealthy): (Vec<_>, Vec<_>) = all.iter().partition(|it| show::is_healthy(it));
-    html! {
-        section #conditions {
-            @if !unhealthy.is_empty() { (condition_table("Unhealthy conditions", &unhealthy)) }
-            @if !healthy.is_empty() {
-                details.more #healthy {
-                    summary { span.good aria-hidden="true" { "✓ " } (healthy.len()) " of " (all.len()) " conditions are healthy" }
-                    (condition_table("Healthy conditions", &healthy))
-                }
-            }
-        }
-    }
+/// Checks whether the cause of `problem` contains `message`, so that a page need not repeat it.
+pub(super) fn states(problem: &Problem, message: &str) -> bool {
+    // The problems of a verdict are escaped, and have no backticks.
+    let normalised = |text: &str| plain(text).replace('`', "");
+    !message.is_empty() && normalised(&problem.reason).contains(&normalised(message))
 }
 
-fn condition_table(label: &str, all: &[&Condition]) -> Markup {
-    let category = |it: &Condition| match it.status() {
-        Status::Unknown => StatusCategory::AwaitingDecision,
-        _ if !show::is_failing(it) => StatusCategory::Good,
-        _ if show::is_rolling_out(it) => StatusCategory::InProgress,
-        _ => StatusCategory::Bad,
-    };
-    let rows = html! {
-        @for it in all {
-            tr #{ "condition-" (it.r#type) } {
-                th scope="row" { (plain(&it.r#type)) }
-                td { (parts::badge(category(it), it.status().as_str_name())) }
-                td { (plain(&it.reason)) }
-                td { (parts::ago(it.last_transition_time.as_ref())) }
-                td.text { (plain(&it.message)) small { (plain(&it.nodes.join(", "))) } }
-            }
-        }
-    };
-    parts::table(label, &["Condition", "Status", "Reason", "Changed", "Message"], &rows)
+/// Checks whether a problem of the work on `cluster` states `message`.
+pub(super) fn is_stated(view: &View<'_>, cluster: &str, message: &str) -> bool {
+    let is_of_work = |it: &&Problem| matches!(it.kind(), Kind::MaintenanceStopped | Kind::MaintenanceWaiting);
+    view.verdict.problems.iter().filter(is_of_work).any(|it| it.subject == cluster && states(it, message))
 }

@@ -18,7 +18,7 @@ fn mk_joined(number: usize, step: Step) -> Node {
     }
 }
 
-fn change_cluster(pages: &Pages, change: impl Fn(&mut Cluster)) {
+pub(super) fn change_cluster(pages: &Pages, change: impl Fn(&mut Cluster)) {
     pages.fleet_cache.change(|records| records.clusters.values_mut().for_each(change));
     send_verdict(&pages.fleet_cache);
 }
@@ -47,7 +47,7 @@ async fn cluster_page_shows_the_observed_cluster_state_with_html_escaped() {
         cluster.snapshots = Some(EtcdSnapshots { items, ..EtcdSnapshots::default() });
     });
     let fleet = pages.get("/").await.2;
-    assert!(fleet.contains(r#"<a href="/cluster/prod">prod</a>"#) && fleet.contains("DNSReady=False"), "{fleet}");
+    assert!(fleet.contains(r#"<a href="/cluster/prod">prod</a>"#) && fleet.contains("DNS is not ready"), "{fleet}");
     let (status, _, text) = pages.get("/cluster/prod").await;
     assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 19, "{text}");
     for part in ["&lt;b&gt;none", "kube-dns", "v1.36.7", "no answer", "unhealthy", "3.6.5", "etcd/ca.crt", "2.00 KiB"] {
