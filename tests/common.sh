@@ -44,4 +44,4 @@ commands_in() { # PAGE HEADING
 }
 
 # Asks the fleet through the caller's function `muster`.
-has_three_voters() { [ "$(muster server list -o json | jq '[.items[] | select(.state == "Leader" or .state == "Follower")] | length')" = 3 ]; }
+has_three_voters() { [ "$(muster get servers -o json | jq '[.items[] | select(.state == "Leader" or .state == "Follower")] | length')" = 3 ]; }

@@ -170,7 +170,7 @@ struct EnrolmentArgs {
     /// Address of a server's enrolment listener (repeatable, or comma-separated)
     #[arg(long, value_delimiter = ',')]
     server: Vec<String>,
-    /// SHA-256 pin of the fleet's root CA key, as printed by `muster pin`: sha256:<hex>
+    /// SHA-256 pin of the fleet's root CA key, as printed by `muster cluster ca-pin`: sha256:<hex>
     #[arg(long)]
     ca_hash: Option<String>,
     /// Requested role: auto, worker or control-plane (the server decides)
@@ -196,7 +196,7 @@ struct EnrolmentArgs {
     /// command line, or no_privileged_settings = true in /etc/muster/agent.toml.
     #[arg(long)]
     no_privileged_settings: bool,
-    /// Refuse `muster agent upgrade`
+    /// Refuse `muster fleet agent upgrade`
     ///
     /// Can also be set with MUSTER_AGENT_NO_SELF_UPDATE=true, muster.no-self-update=true on the kernel
     /// command line, or no_self_update = true in /etc/muster/agent.toml.

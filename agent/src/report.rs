@@ -143,7 +143,7 @@ pub struct Observations {
     /// The Node's status, for `WaitReady` jobs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<Box<NodeObservation>>,
-    /// A one-line, human-readable summary, shown by `muster job list`.
+    /// A one-line, human-readable summary, shown by `muster get jobs`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
     /// The result of `prepare-patch` or `patch`.

@@ -86,7 +86,7 @@ pub struct FileSettings {
     pub no_etcd_tunnel: Option<bool>,
     /// Whether to refuse the host settings that amount to root access.
     pub no_privileged_settings: Option<bool>,
-    /// Whether to refuse `muster agent upgrade`.
+    /// Whether to refuse `muster fleet agent upgrade`.
     pub no_self_update: Option<bool>,
     /// The path of the file that contains the enrolment token.
     pub token_file: Option<PathBuf>,
@@ -141,7 +141,7 @@ pub struct Settings {
     pub no_etcd_tunnel: bool,
     /// Whether to refuse the host settings that amount to root access.
     pub no_privileged_settings: bool,
-    /// Whether to refuse `muster agent upgrade`.
+    /// Whether to refuse `muster fleet agent upgrade`.
     pub no_self_update: bool,
     /// Whether the installed agent has started this one to test it. It then runs no job, and exits once it has connected.
     pub is_trial: bool,

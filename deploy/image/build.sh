@@ -6,7 +6,7 @@ usage() {
   cat <<'END'
 Usage: deploy/image/build.sh [OPTION]... OUT_DIR
 
-Build a Debian image for x86-64 without Kubernetes and without the agent, for `muster os-image upload`.
+Build a Debian image for x86-64 without Kubernetes and without the agent, for `muster fleet os-image upload`.
 OUT_DIR receives vmlinuz and initrd.img for network boot, and disk.raw.zst for UEFI boot from a disk.
 Requires root, mmdebstrap, cpio, dosfstools, e2fsprogs, fdisk, mtools and zstd.
 
@@ -206,4 +206,4 @@ pack_initramfs
 pack_disk
 mv "$work"/{vmlinuz,initrd.img,disk.raw.zst} "$out/"
 du -h "$out"/{vmlinuz,initrd.img,disk.raw.zst}
-echo "Next: muster os-image upload debian $out"
+echo "Next: muster fleet os-image upload debian $out"

@@ -22,7 +22,7 @@ documents() { # PROGRAM: installs the documentation that every package includes
 
 stage_files() { # FOLDER: stages the file trees of both packages
   local root=$1/muster manual=$stage/manual file page
-  native muster manual "$manual"
+  native muster help --man-pages "$manual"
   put 755 "$BIN/muster" usr/bin/muster
   put 755 deploy/systemd/muster-on-disk usr/sbin/muster-on-disk
   unit muster.service

@@ -2,7 +2,7 @@
 {
   architecture: $architecture, os: "linux", created: $created,
   config: {
-    User: "65532:65532", Entrypoint: ["/usr/bin/muster"], Cmd: ["serve"], WorkingDir: "/run/muster-user",
+    User: "65532:65532", Entrypoint: ["/usr/bin/muster"], Cmd: ["server", "run"], WorkingDir: "/run/muster-user",
     Env: ["PATH=/usr/bin", "HOME=/run/muster-user"], Volumes: {"/var/lib/muster": {}, "/var/lib/muster-seal": {}},
     ExposedPorts: {"9080/tcp": {}, "9443/tcp": {}, "9444/tcp": {}, "9445/tcp": {}, "9446/tcp": {}}, StopSignal: "SIGTERM",
     Labels: {

@@ -6,7 +6,7 @@ metadata:
   name: rack
 spec:
   kubernetes:
-    # Needs a bundle of exactly this version: muster bundle create v1.36.3 -f empty-rack.yaml --file bundle.tar
+    # Needs a bundle of exactly this version: muster fleet bundle create v1.36.3 -f empty-rack.yaml --file bundle.tar
     version: v1.36.3
     # A free address in the control planes' subnet.
     virtualIP: 192.0.2.200

@@ -241,13 +241,13 @@ impl Config {
     }
 
     /// Returns the shell command that starts a server with this configuration. This is `muster
-    /// server init` for the packaged systemd service, and `muster serve` otherwise.
+    /// server init` for the packaged systemd service, and `muster server run` otherwise.
     #[must_use]
     pub fn start_command(&self) -> String {
         match &self.file {
-            Some(file) => format!("muster serve --config {}", file.display()),
+            Some(file) => format!("muster server run --config {}", file.display()),
             None if process_variable("INVOCATION_ID").is_some() => "muster server init".to_owned(),
-            None => "muster serve".to_owned(),
+            None => "muster server run".to_owned(),
         }
     }
 

@@ -173,7 +173,7 @@ pub type SimulatedApi = Arc<
 
 /// The error returned when a request that needs a voter reaches a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this server is not a voter; call a voter: see `muster server list`")]
+#[error("this server is not a voter; call a voter: see `muster get servers`")]
 pub struct NotAVoter;
 
 /// The error returned when an operation needs the leader and it is unreachable.

@@ -101,7 +101,7 @@ fn refused(why: &DiscoveryFileError) -> Response {
             StatusCode::NOT_FOUND,
             format!(
                 "{why}: the cluster name may be misspelt, or the join command has expired; run `muster \
-                 join-command --discovery https` for a new one"
+                 node join-command --discovery https` for a new one"
             ),
         ),
         DiscoveryFileError::NotAVoter(_) | DiscoveryFileError::Busy | DiscoveryFileError::Record(_) => {

@@ -1,4 +1,4 @@
-//! Implements `muster serve`, which runs a server in the foreground and prints progress messages.
+//! Implements `muster server run`, which runs a server in the foreground and prints progress messages.
 
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
@@ -53,11 +53,11 @@ fn with_advice(error: anyhow::Error) -> anyhow::Error {
     let next = match error.chain().find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind) {
         Some(ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
             "run it as root or as the owner of its directories, or use a directory that you own: \
-             MUSTER_DATA_DIR=~/muster/data muster serve"
+             MUSTER_DATA_DIR=~/muster/data muster server run"
         }
         Some(ErrorKind::AddrInUse) => {
             "if a server is already running here, check `muster status`. Otherwise choose other ports under \
-             [server.ports] in its settings; muster serve --print-config shows them"
+             [server.ports] in its settings; muster server run --print-config shows them"
         }
         _ => return error,
     };

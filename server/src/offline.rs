@@ -1,4 +1,4 @@
-//! Commands that work on a stopped server's disk: `muster storage` and `muster restore`. The data
+//! Commands that work on a stopped server's disk: `muster fleet storage` and `muster fleet restore`. The data
 //! directory's lock ensures that the server is stopped.
 
 mod force_new_cluster;
@@ -20,7 +20,7 @@ use stopped_server::Survivor;
 pub use crate::fleet::restore::Contents;
 pub use restore::{restore as restore_with, run as restore};
 
-/// Runs a `muster storage` subcommand.
+/// Runs a `muster fleet storage` subcommand.
 ///
 /// # Errors
 /// Fails if the server is running, its Raft log is missing or corrupt, or a disk operation fails.

@@ -47,7 +47,7 @@ const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
 /// Requests to join a fleet, waits for approval, and prepares the data directory so that `muster
-/// serve` starts as a member.
+/// server run` starts as a member.
 ///
 /// # Errors
 /// Returns a [`Failure`] if the fleet rejects the request permanently, or if the arguments,

@@ -70,5 +70,5 @@ upload_unused_image() {
   local file
   mkdir "$WORK/image"
   for file in vmlinuz initrd.img disk.raw.zst; do echo "$file" >"$WORK/image/$file"; done
-  muster os-image upload unused "$WORK/image" --arch amd64
+  muster fleet os-image upload unused "$WORK/image" --arch amd64
 }

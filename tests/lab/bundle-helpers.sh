@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced by tests that need a bundle, with or without lab.sh. Requires root, and Muster's binaries in $BIN.
 
-# Runs `muster bundle create` in a network namespace that has only the lab's mirror and registry.
+# Runs `muster fleet bundle create` in a network namespace that has only the lab's mirror and registry.
 #
 #   CACHE    a cache directory to keep. By default a temporary one is used
 #   MIRROR   a directory to serve instead of target/lab/VERSION/mirror
@@ -13,7 +13,7 @@ create_bundle() ( # VERSION FILE [ARGUMENT…]
   lab=$(realpath "$here/../../target/lab")
   mapfile -t options <"$lab/$1/mirror/options"
   # The baseline of a benchmark may lack this option.
-  [[ $("$BIN/muster" bundle create --help) != *--allow-http* ]] || options+=(--allow-http)
+  [[ $("$BIN/muster" fleet bundle create --help) != *--allow-http* ]] || options+=(--allow-http)
   [ -n "${CACHE:-}" ] || trap 'rm -rf "$cache"' EXIT
   # shellcheck disable=SC2016 # for the inner shell
   no_proxy='*' NO_PROXY='*' unshare --net --pid --fork --kill-child bash -euc '
@@ -24,7 +24,7 @@ create_bundle() ( # VERSION FILE [ARGUMENT…]
       "$0/tools/docker-registry" serve /dev/stdin &>/dev/null &
     curl --silent --output /dev/null --retry 60 --retry-delay 1 --retry-connrefused http://127.0.0.1:5000/v2/
     "${@:3}"' "$lab" "${MIRROR:-$lab/$1/mirror}" "${IMAGES:-$lab/registry}" \
-    "$BIN/muster" bundle create "v$1" --file "$2" --cache-dir "$cache" "${options[@]}" \
+    "$BIN/muster" fleet bundle create "v$1" --file "$2" --cache-dir "$cache" "${options[@]}" \
     --kubernetes-mirror http://127.0.0.1 --github-mirror http://127.0.0.1 --registry-mirror http://127.0.0.1:5000 "${@:3}"
 )
 

@@ -186,7 +186,7 @@ is_healthy() { local unhealthy; [ "$(status_code)" = 0 ] && unhealthy=$(unhealth
 wait_until_healthy() { # SECONDS [CLUSTER]
   retry "$1" is_healthy "${2:-}" || { muster status || true; unhealthy_conditions "${2:-}"; return 1; } >&2
 }
-last_operation() { muster operation list -o json | jq -r --arg type "$1" '[.items[] | select(.type == $type).id] | max_by(.[3:] | tonumber)'; } # TYPE
+last_operation() { muster get operations -o json | jq -r --arg type "$1" '[.items[] | select(.type == $type).id] | max_by(.[3:] | tonumber)'; } # TYPE
 cancel_operation() { muster operation cancel "$(last_operation "$1")" --yes; } # TYPE
 # Kills a server. It stays down until `serve`.
 kill_server() { node exec "${1:-s1}" sh -c 'systemctl kill --signal KILL muster; systemctl stop muster'; }
@@ -231,7 +231,7 @@ no_token() { echo "muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash $(ro
 # Prints the ID of the machine with this host name that waits for approval. Fails if there is none.
 waiting_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[] | select(.phase == "PendingApproval" and .facts.hostname == $host) | .id'; } # HOST
 describe_matches() { muster describe node "$1" | grep -E -- "$2" >/dev/null && echo yes; } # NODE PATTERN
-# Runs a command that `muster join-command` has printed, unmodified in a POSIX shell.
+# Runs a command that `muster node join-command` has printed, unmodified in a POSIX shell.
 run_join_command() { timeout "${3:-300}" "$HERE/node.sh" exec "$1" sh -s <"$2" 2>&1; } # NODE FILE [SECONDS]
 token_id() { grep -oE '(--token |"token":")[a-z0-9]+' "$1" | grep -oE '[a-z0-9]+$'; } # FILE with a join command
 redacted() { sed 's/\(--token [a-z0-9]*\|"token":"[a-z0-9]*\)\.[a-z0-9]*/\1.…/; s/\("certificateKey":"\)[0-9a-f]*/\1…/' "$@"; }
@@ -363,7 +363,7 @@ verify_cluster() ( # CONTROL-PLANES WORKERS [VERSION]
 save_logs() {
   local machine name
   mkdir -p "$WORK/logs"
-  timeout 30 "$HERE/node.sh" exec s1 sh -c 'muster job list; muster events; muster get nodes -o wide; muster status' >"$WORK/logs/muster.txt" 2>&1
+  timeout 30 "$HERE/node.sh" exec s1 sh -c 'muster get jobs; muster events; muster get nodes -o wide; muster status' >"$WORK/logs/muster.txt" 2>&1
   timeout 30 "$HERE/node.sh" exec s1 muster get clusters -o json >"$WORK/logs/clusters.json"
   jq -c '.items[].conditions[]? | select(.type == "Drifted" or (.status != "True" and .status != "NotApplicable"))' "$WORK/logs/clusters.json" >>"$WORK/logs/muster.txt"
   { kubectl --request-timeout 5s get nodes,pods -A -o wide && kubectl get events -A; } >"$WORK/logs/cluster.txt" 2>&1

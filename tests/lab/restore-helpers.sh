@@ -48,7 +48,7 @@ empty_machine() { machine "$1"; no_token "$1"; agent "$1"; retry 60 pending_id "
 pending_ids() { local host; for host; do pending_id "$host"; done | paste -sd,; }
 destroy() { node down "$1"; }
 
-back_up_fleet() { rm -f "$WORK/fleet.muster"; muster backup "$WORK/fleet.muster" --key-file "$WORK/backup.key"; }
+back_up_fleet() { rm -f "$WORK/fleet.muster"; muster fleet backup "$WORK/fleet.muster" --key-file "$WORK/backup.key"; }
 # Replaces the server with one from `back_up_fleet`.
 replace_server() {
   node down s1

@@ -143,7 +143,7 @@ upload_trimmed_image() {
   create_patchable_disk 450 trim_disk
   zstd -q -1 "$WORK/system.disk" -o "$WORK/disk.raw.zst"
   cp "$OS_IMAGE"/{vmlinuz,initrd.img} "$WORK/"
-  muster os-image upload debian "$WORK"
+  muster fleet os-image upload debian "$WORK"
   rm "$WORK"/{vmlinuz,initrd.img,disk.raw.zst}
 }
 

@@ -24,7 +24,7 @@ grep -q 'Nothing was lost' demo.log
 # The demo's machines run inside `muster`.
 section "the agent's own binary enrols, and reports its preflight checks"
 printf '[server]\ndata_dir = "%s/data"\nadvertise = "127.0.0.1"\n[seal]\npath = "%s/seal.key"\n' "$work" "$work" >server.toml
-muster serve --config server.toml >server.log 2>&1 &
+muster server run --config server.toml >server.log 2>&1 &
 retry 120 muster status
 muster cluster create arm --endpoint k8s.example.org:6443 --kubernetes v1.34.3
 mkdir machine

@@ -66,7 +66,7 @@ section "install a server"
 boot_machine first 192.0.2.1
 install_server first
 refused first 'systemctl is-active muster' '^inactive'
-refused first 'muster serve' 'only available to muster.service'
+refused first 'muster server run' 'only available to muster.service'
 on first 'muster server init'
 # shellcheck disable=SC2016 # for the machine's shell
 on first 'before=$(cat /etc/muster/seal-key.cred; systemctl show -p MainPID muster); muster server init &&
@@ -106,7 +106,7 @@ join_server() { # MACHINE NUMBER ADDRESS
   token=$(fleet 'server token create' | grep -om1 'mst-[a-z0-9]*-[a-z0-9]*')
   on "$1" "echo $token | muster-on-disk server join https://192.0.2.1:9443 --ca $pin --token-file -" &
   joining=$!
-  has_pending_server() { fleet 'server list' | grep Pending; }
+  has_pending_server() { fleet 'get servers' | grep Pending; }
   retry 600 has_pending_server
   on first "muster server approve $2 --yes --fingerprint $(fleet "describe server $2" | grep -om1 'sha256:[0-9a-f]\{64\}')"
   wait $joining
@@ -115,9 +115,9 @@ join_server() { # MACHINE NUMBER ADDRESS
 join_server second 2 192.0.2.2
 join_server third 3 192.0.2.3
 for id in 2 3; do retry 600 fleet "server promote $id"; done
-all_three_vote() { [ "$(fleet 'server list' | grep -cE ' (Leader|Follower) ')" = 3 ]; }
+all_three_vote() { [ "$(fleet 'get servers' | grep -cE ' (Leader|Follower) ')" = 3 ]; }
 retry 600 all_three_vote
-on first 'muster server list'
+on first 'muster get servers'
 
 section "systemd replaces a server that hangs"
 pid() { run "$1" 'systemctl show --value -p MainPID muster'; }
@@ -130,8 +130,8 @@ retry 600 all_three_vote
 [ "$(pid first) $(run first 'systemctl show --value -p NRestarts muster')" = "$healthy 0" ] || die "a healthy server was restarted"
 
 section "back up and restore the fleet"
-on first 'install -d -m 0700 /srv/backup; cd /srv/backup; muster backup fleet.muster --key-file backup.key'
-on first 'cd /srv/backup; muster backup verify fleet.muster --key-file backup.key'
+on first 'install -d -m 0700 /srv/backup; cd /srv/backup; muster fleet backup fleet.muster --key-file backup.key'
+on first 'cd /srv/backup; muster fleet backup verify fleet.muster --key-file backup.key'
 boot_machine restored 192.0.2.13
 install_server restored
 run first 'tar -C /srv -c backup | base64 -w0' | base64 -d >"$WORK/backup.tar"
@@ -146,7 +146,7 @@ run first 'while [ ! -e /srv/stop ]; do muster -q token create --cluster prod --
 users=$!
 run first 'until [ -e /srv/stop ]; do muster demo --on-fleet --nodes 20 --fault machines-restart || exit; done >/srv/simulated 2>&1' &
 machines=$!
-leader=$(fleet 'server list' | awk '/ Leader / {print $1}'); servers=(first second third)
+leader=$(fleet 'get servers' | awk '/ Leader / {print $1}'); servers=(first second third)
 for server in "${servers[@]:leader}" "${servers[@]:0:leader}"; do # the leader is last
   before=$(pid "$server")
   on "$server" 'apt-get install --yes -qq --reinstall /next/muster_*.deb'
@@ -158,8 +158,8 @@ run first 'touch /srv/stop'
 wait $users
 wait $machines || { on first 'tail -n 30 /srv/simulated'; die "the simulated machines have failed"; }
 on first 'set -o pipefail; grep -hE "^[0-9]+ of|Nothing was lost" /srv/simulated | sort | uniq -c'
-on first 'muster server list'
-run first 'muster token list' >"$WORK/tokens"
+on first 'muster get servers'
+run first 'muster get tokens' >"$WORK/tokens"
 acknowledged=$(run first "sed -n 's/^\(mst-[a-z0-9]*\)-.*/\1/p' /srv/tokens")
 [ -n "$acknowledged" ] || die "no token was acknowledged"
 while read -r token; do

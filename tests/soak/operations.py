@@ -102,7 +102,7 @@ def defragment(world, step):
     # etcd replaces its database with a new file.
     script = "stat --format '%i %w' /var/lib/etcd/member/snap/db"
     before = outputs(world, CONTROL_PLANES, script)
-    if succeeds(world, step, "etcd", "defragment", CLUSTER, "--yes"):
+    if succeeds(world, step, "cluster", "etcd", "defragment", CLUSTER, "--yes"):
         after = outputs(world, CONTROL_PLANES, script)
         if all(after.values()):
             verify_real(world, step, "an etcd database is a new file", lambda _: after != before, [CLUSTER])
@@ -323,7 +323,7 @@ def upgrade_agents(world, step):
         number = next(world.numbers)
         world.lab.call("publish_agent", f"0.1.{number}")
     script = '"$(readlink /proc/$(systemctl show --property MainPID --value muster-agent)/exe)" version'
-    if succeeds(world, step, "agent", "upgrade", world.lab.work / f"release-0.1.{number}", *step.targets, "--yes"):
+    if succeeds(world, step, "fleet", "agent", "upgrade", world.lab.work / f"release-0.1.{number}", *step.targets, "--yes"):
         verify(world, step, f"it runs 0.1.{number}", lambda it: int(world.lab.on(it, script).stdout.split()[1].split(".")[2]) >= number)
 
 
@@ -415,7 +415,7 @@ def pause(world, step):
 
 
 def open_operations(world):
-    return sorted((it for it in world.lab.muster_json("operation", "list").get("items", []) if not it.get("done")), key=lambda it: it["id"])
+    return sorted((it for it in world.lab.muster_json("get", "operations").get("items", []) if not it.get("done")), key=lambda it: it["id"])
 
 
 @action(weight=1.5)
@@ -428,8 +428,8 @@ def cancel_or_retry(world, step):
 @action(weight=0.7)
 def back_up_fleet(world, step):
     file, key = world.lab.work / f"fleet-{next(world.numbers)}.muster", ["--key-file", world.lab.work / "backup.key"]
-    if succeeds(world, step, "backup", file, *key):
-        verify(world, step, "it can be decrypted", lambda it: world.lab.muster("backup", "verify", it, *key).code == 0, [file])
+    if succeeds(world, step, "fleet", "backup", file, *key):
+        verify(world, step, "it can be decrypted", lambda it: world.lab.muster("fleet", "backup", "verify", it, *key).code == 0, [file])
         return file
     return None
 

@@ -19,10 +19,10 @@ PATIENCE = 20
 NOTICE_PATIENCE = 100
 # Seconds after which the user gives up a node or an operation.
 LONG_PATIENCE = 240
-READ_ONLY = {"describe", "doctor", "events", "get", "list", "logs", "status", "wait"}
+READ_ONLY = {"describe", "doctor", "events", "get", "logs", "status", "wait"}
 # The status shows this for a day, to prompt revocations that the test does not make.
 ROLLBACK = "DataRolledBack"
-LAST_RESORTS = {"cancel", "release", "remove", "replace", "restore", "skip", "uncordon"}
+LAST_RESORTS = {"cancel", "release", "release-lock", "remove", "replace", "restore", "skip", "uncordon"}
 
 
 def is_useful(words):
@@ -158,7 +158,7 @@ class User:
             return bool(lost & named) and age > 3 * PATIENCE
         if words[1:3] == ["cluster", "restore"] and self.world.ledger.restored is None and self.world.has_kubernetes:
             return sum(accepts(it, 2379) for it in CONTROL_PLANES) < 2 and age > LONG_PATIENCE
-        return age > LONG_PATIENCE or not LAST_RESORTS & set(words[1:3])
+        return age > LONG_PATIENCE or not LAST_RESORTS & set(words[1:4])
 
     def run(self, words, problem):
         if words[0] == "systemctl":

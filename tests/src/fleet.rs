@@ -188,12 +188,12 @@ impl Fleet {
         self.servers[0].home().join(format!("secret-{number}"))
     }
 
-    /// Returns the items of `muster server list`.
+    /// Returns the items of `muster get servers`.
     ///
     /// # Errors
     /// See [`Fleet::run_ok`].
     pub fn list(&self) -> Result<Vec<Value>> {
-        Ok(self.json(&["server", "list"])?["items"].as_array().cloned().unwrap_or_default())
+        Ok(self.json(&["get", "servers"])?["items"].as_array().cloned().unwrap_or_default())
     }
 
     /// Waits until a listed server satisfies the predicate `is`, and returns its entry.

@@ -126,14 +126,14 @@ impl Server {
         Ok(with_same_data_dir)
     }
 
-    /// Starts `muster serve` without waiting for it to become ready.
+    /// Starts `muster server run` without waiting for it to become ready.
     ///
     /// # Errors
     /// Fails if the server is already running or cannot be spawned.
     pub fn start(&mut self) -> Result<()> {
         ensure!(self.process.is_none(), "the server is already running");
         let mut serve = self.command()?;
-        serve.arg("serve").arg("--config").arg(self.settings_file());
+        serve.args(["server", "run"]).arg("--config").arg(self.settings_file());
         serve.env("MUSTER_CONFIG", self.user_config()).envs(self.environment.iter().copied());
         serve.envs(self.disk.iter().chain(&self.fault).map(|(name, value)| (name, value)));
         self.rule(&mut serve);

@@ -56,7 +56,7 @@ pub enum SettingsError {
     /// The hash of the fleet's root CA key (`--ca-hash`) is not configured.
     #[error(
         "no CA pin is configured: set --ca-hash sha256:…, MUSTER_AGENT_CA_HASH or muster.ca= on the kernel command \
-         line; `muster pin` prints it"
+         line; `muster cluster ca-pin` prints it"
     )]
     NoPin,
     /// A server address is invalid.

@@ -66,7 +66,7 @@ spec:
       containers:
         - name: muster
           image: muster
-          args: [serve]
+          args: [server, run]
           env: *environment
           securityContext: *confined
           ports:

@@ -90,9 +90,9 @@ impl ArtifactKind {
     #[must_use]
     pub const fn upload_command(self) -> &'static str {
         match self {
-            Self::Bundle => "muster bundle upload",
-            Self::OsImage => "muster os-image upload",
-            Self::Agent => "muster agent upgrade",
+            Self::Bundle => "muster fleet bundle upload",
+            Self::OsImage => "muster fleet os-image upload",
+            Self::Agent => "muster fleet agent upgrade",
         }
     }
 }

@@ -79,7 +79,7 @@ impl FromStr for Pin {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PinError {
     /// The `sha256:` prefix is missing.
-    #[error("a CA pin must start with \"sha256:\"; copy it whole, as `muster pin` prints it")]
+    #[error("a CA pin must start with \"sha256:\"; copy it whole, as `muster cluster ca-pin` prints it")]
     NoPrefix,
     /// The digest does not have 64 digits.
     #[error(
@@ -90,7 +90,9 @@ pub enum PinError {
         digits: usize,
     },
     /// The digest contains a non-hexadecimal character.
-    #[error("a CA pin must have only 0-9 and a-f after \"sha256:\"; copy it whole, as `muster pin` prints it")]
+    #[error(
+        "a CA pin must have only 0-9 and a-f after \"sha256:\"; copy it whole, as `muster cluster ca-pin` prints it"
+    )]
     NotHex,
 }
 

@@ -1,4 +1,4 @@
-//! `muster agent upgrade`: uploads a signed agent, and has the machines install it.
+//! `muster fleet agent upgrade`: uploads a signed agent, and has the machines install it.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use crate::exit::{Exit, Failure};
 use crate::maintenance::output::node_names;
 use crate::{maintenance, operation, show};
 
-/// Subcommands of `muster agent`.
+/// Subcommands of `muster fleet agent`.
 #[derive(Debug, Subcommand)]
 pub enum AgentCommand {
     /// Upgrade agents to a signed release, without a drain
@@ -29,7 +29,7 @@ pub enum AgentCommand {
     Upgrade(AgentUpgradeArgs),
 }
 
-/// Arguments of `muster agent upgrade`.
+/// Arguments of `muster fleet agent upgrade`.
 #[derive(Debug, Args)]
 pub struct AgentUpgradeArgs {
     /// Directory with the release's muster-agent-VERSION-ARCH files and their .minisig files

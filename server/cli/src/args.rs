@@ -1,7 +1,9 @@
 //! Command-line argument definitions. The `command` module executes the parsed commands.
 
 mod dashboard;
+mod fleet;
 pub(crate) mod help;
+pub(crate) mod hints;
 mod local;
 mod options;
 mod read;
@@ -20,15 +22,15 @@ pub use crate::backup::args::{
 };
 pub use crate::bundle::{BundleCommand, create::Args as CreateBundleArgs};
 pub use crate::cluster::args::{
-    ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, DiffArgs, ImportArgs, JoinCommandArgs,
+    ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, DiffArgs, ImportArgs,
 };
 pub use crate::common_args::values::{Condition, LabelQuery, Since, Subject};
 pub use crate::common_args::{Format, GetArgs, Globals, Kind};
 pub use crate::context::args::ContextCommand;
 pub use crate::doctor::args::{DoctorArgs, SupportArgs};
-pub use crate::etcd::args::{DefragmentArgs, EtcdArgs, EtcdCommand, RemoveEtcdMemberArgs};
+pub use crate::etcd::args::{DefragmentArgs, EtcdCommand, RemoveEtcdMemberArgs};
 pub use crate::etcd_backup::args::SnapshotCommand;
-pub use crate::job::args::{JobCommand, LockCommand, ReleaseLockArgs};
+pub use crate::job::args::ReleaseLockArgs;
 pub use crate::kubeconfig::args::KubeconfigArgs;
 pub use crate::login::{LoginArgs, issuer::IssuerCommand};
 pub use crate::maintenance::args::{
@@ -37,23 +39,22 @@ pub use crate::maintenance::args::{
 pub use crate::node::args::{
     ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs, RetryArgs,
 };
+pub use crate::node::join_command::JoinCommandArgs;
 pub use crate::operation::OperationCommand;
 pub use crate::os_image::OsImageCommand;
 pub use crate::selection::{ChangeArgs, Selection};
 pub use crate::server::args::{
     AddUserArgs, ApproveServerArgs, CaCommand, CreateServerTokenArgs, FinishCaRotationArgs, FinishServerUpgradeArgs,
-    InitServerArgs, JoinServerArgs, ListServersArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServerArgs,
+    InitServerArgs, JoinServerArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServeArgs, ServerArgs,
     ServerCommand, ServerTokenCommand, TransferLeaderArgs, UserCommand, UserRole,
 };
 pub use crate::snippet::args::{SnippetArgs, SnippetKind};
 pub use crate::snippet::dnsmasq::DnsmasqArgs;
 pub use crate::token::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 pub use dashboard::DashboardArgs;
+pub use fleet::FleetCommand;
 pub use help::definition;
-pub use local::{
-    CompletionArgs, DemoArgs, Fault, ForceNewClusterArgs, HelpArgs, ManualArgs, PinArgs, ServeArgs, StorageCommand,
-    VersionArgs,
-};
+pub use local::{CompletionArgs, DemoArgs, Fault, ForceNewClusterArgs, HelpArgs, StorageCommand, VersionArgs};
 pub use options::parse;
 pub use read::{DescribeArgs, EventsArgs, LogsArgs, StatusArgs, WaitArgs};
 
@@ -72,106 +73,58 @@ pub struct Cli {
 /// A top-level command or command group.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Run a server in the foreground; for the packaged service, use `server init`
-    Serve(ServeArgs),
     /// Watch simulated machines form a cluster; needs no hardware or root access
-    #[command(name = "demo")]
     Demo(DemoArgs),
-    /// Back up or recover a stopped server from its data directory
-    #[command(subcommand)]
-    Storage(StorageCommand),
-    /// Create, list or verify encrypted backups of the fleet
-    Backup(BackupArgs),
-    /// Restore a backup into an empty data directory, under a new fleet ID
-    Restore(RestoreArgs),
-    /// List, export and verify the audit log
-    #[command(subcommand)]
-    Audit(AuditCommand),
-    /// Create, import, upgrade and manage clusters
+    /// Create, import, upgrade, patch, snapshot and restore Kubernetes clusters
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Configure kubectl for a cluster, with automatically renewed certificates
     Kubeconfig(KubeconfigArgs),
-    /// List, defragment and remove members of a cluster's etcd
+    /// Follow, cancel and retry upgrades, reboots and other long-running work
     #[command(subcommand)]
-    Etcd(EtcdCommand),
-    /// Show or rotate the data keys that encrypt secrets
+    Operation(OperationCommand),
+    /// Approve, drain, reboot, patch, remove and manage nodes
     #[command(subcommand)]
-    Seal(SealCommand),
-    /// Show or rotate the fleet's root and intermediate CAs
-    #[command(subcommand)]
-    Ca(CaCommand),
-    /// List, add and revoke users, or renew your own certificate
-    #[command(subcommand)]
-    User(UserCommand),
-    /// Sign in with single sign-on, or with a pipeline's identity token
-    Login(LoginArgs),
-    /// End your sign-in, including its kubectl access
-    Logout,
-    /// Apply, list and delete OpenID Connect issuers
-    #[command(subcommand)]
-    Issuer(IssuerCommand),
-    /// Import, list and switch client contexts
-    #[command(subcommand)]
-    Context(ContextCommand),
-    /// Set up this host's server; add, list, approve, promote and remove servers
-    #[command(subcommand)]
-    Server(ServerCommand),
-    /// Print a kubeadm join command for a machine without an agent (contains a secret)
-    JoinCommand(JoinCommandArgs),
-    /// Print the kubeadm CA pin (sha256:…) of each certificate in a file
-    Pin(PinArgs),
-    /// Create, list, revoke and renew enrolment tokens
+    Node(NodeCommand),
+    /// Create, revoke and renew the tokens that add machines to a cluster
     #[command(subcommand)]
     Token(TokenCommand),
-    /// List nodes, clusters, pools, tokens, locks, servers or events
-    Get(GetArgs),
-    /// List nodes (same as `muster get nodes`)
-    #[command(hide = true, mut_arg("kind", crate::common_args::default_to_nodes))]
-    Nodes(GetArgs),
-    /// Show details, recent events and the next step for a node, cluster or server
-    Describe(DescribeArgs),
-    /// Serve the web dashboard and print its link
-    Dashboard(DashboardArgs),
+    /// Print boot or provisioning configuration that enrols machines
+    Snippet(SnippetArgs),
     /// Show a fleet health summary; exits with 9 if manual action is needed
     Status(StatusArgs),
-    /// Diagnose problems on this host and in its fleet, and suggest fixes
-    Doctor(DoctorArgs),
-    /// Create a support bundle with secrets redacted
-    Support(SupportArgs),
-    /// Wait until a node or cluster meets a condition
-    Wait(WaitArgs),
+    /// List nodes, clusters, operations, snapshots, add-ons, users and other resources
+    Get(GetArgs),
+    /// Show details of a node, a cluster, an operation or any other resource
+    Describe(DescribeArgs),
     /// List or watch events
     Events(EventsArgs),
     /// Print a node's kubeadm output, or the log of its kubelet, runtime, kernel or static Pods
     Logs(LogsArgs),
-    /// List, approve, drain, remove and manage nodes
+    /// Wait until a node or cluster meets a condition
+    Wait(WaitArgs),
+    /// Serve the web dashboard and print its link
+    Dashboard(DashboardArgs),
+    /// Diagnose problems on this host and in its fleet, and suggest fixes
+    Doctor(DoctorArgs),
+    /// Set up or run this host's Muster server; add, promote and remove servers
     #[command(subcommand)]
-    Node(NodeCommand),
-    /// List the jobs of nodes
+    Server(ServerCommand),
+    /// Manage Muster's own backups, keys, audit log, single sign-on, images and agents
     #[command(subcommand)]
-    Job(JobCommand),
-    /// List, follow, cancel and retry upgrades, reboots and other long-running work
+    Fleet(FleetCommand),
+    /// Sign in with single sign-on, or with a pipeline's identity token
+    Login(LoginArgs),
+    /// End your sign-in, including its kubectl access
+    Logout,
+    /// Add and revoke users, or renew your own certificate
     #[command(subcommand)]
-    Operation(OperationCommand),
-    /// List maintenance locks, or force-release one
+    User(UserCommand),
+    /// Import, list and switch client contexts
     #[command(subcommand)]
-    Lock(LockCommand),
-    /// Print boot or provisioning configuration that enrols machines
-    Snippet(SnippetArgs),
-    /// Create, upload, list and delete bundles of Kubernetes binaries and images
-    #[command(subcommand)]
-    Bundle(BundleCommand),
-    /// Upload, list and delete OS images for network boot and disk installation
-    #[command(subcommand)]
-    OsImage(OsImageCommand),
-    /// Upgrade the agents on the machines
-    #[command(subcommand)]
-    Agent(AgentCommand),
+    Context(ContextCommand),
     /// Print a shell completion script
     Completion(CompletionArgs),
-    /// Generate the man pages for muster and muster-agent
-    Manual(ManualArgs),
     /// Print the client and server versions
     Version(VersionArgs),
     /// Show help for a command, or for the topics `options` and `exit-codes`

@@ -1,4 +1,4 @@
-//! Uploads, lists and deletes artifacts, for `muster bundle` and `muster os-image`.
+//! Uploads, lists and deletes artifacts, for `muster fleet bundle` and `muster fleet os-image`.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -17,7 +17,7 @@ use muster_proto::admin::v1::{
 use crate::client::{Session, request_id};
 use crate::console::{CellColour, Console, Table, age, plain};
 use crate::exit::{Exit, Failure};
-use crate::show::listing::{Item, show};
+use crate::show::listing::Item;
 
 /// The size of one upload request, in bytes. Servers accept messages of 4 MiB.
 const CHUNK_BYTES: u64 = 2 << 20;
@@ -25,7 +25,7 @@ const CHUNK_BYTES: u64 = 2 << 20;
 /// damaged one. This happens after a failover, or after a power cut on the server.
 const RESTARTS_MAX: usize = 2;
 
-/// Options of `muster bundle delete` and `muster os-image delete`.
+/// Options of `muster fleet bundle delete` and `muster fleet os-image delete`.
 #[derive(Debug, Args)]
 pub struct DeleteOptions {
     /// Delete only this architecture: x86_64 or aarch64 [default: all]
@@ -218,9 +218,9 @@ pub(crate) fn progress_bar(position: u64, total: u64, console: &Console) -> Prog
 ///
 /// # Errors
 /// Fails if no server answers.
-pub(crate) async fn list(kind: ArtifactKind, session: &Session, console: &mut Console) -> Result<(), Failure> {
+pub(crate) async fn list(kind: ArtifactKind, session: &Session) -> Result<Vec<v1::Artifact>, Failure> {
     let request = ListArtifactsRequest { kind: wire_kind(kind).into() };
-    show(&session.call(async |client| client.artifacts().list_artifacts(request).await).await?.items, false, console)
+    Ok(session.call(async |client| client.artifacts().list_artifacts(request).await).await?.items)
 }
 
 /// Deletes an artifact after confirmation.

@@ -1,4 +1,4 @@
-//! `muster audit`: lists and exports the audit log, and verifies exports.
+//! `muster fleet audit`: lists and exports the audit log, and verifies exports.
 
 pub(crate) mod args;
 

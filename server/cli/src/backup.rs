@@ -1,4 +1,4 @@
-//! `muster backup`: writes the whole fleet to a signed age file that only the user's key can
+//! `muster fleet backup`: writes the whole fleet to a signed age file that only the user's key can
 //! decrypt. The server encrypts the backup, and the CLI never writes plaintext to disk.
 
 use std::fs::File;
@@ -93,7 +93,7 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
     let parts = parts.map_err(|failure| match failure.exit {
         Exit::Unreachable => failure.with_next(
             "muster status; if quorum is permanently lost, stop a surviving server and run on its host: muster \
-             storage backup",
+             fleet storage backup",
         ),
         _ => failure,
     })?;
@@ -192,7 +192,7 @@ impl<'a> PendingBackup<'a> {
                 "The key file records the fleet's pin".to_owned()
             }
             Some(file) => format!(
-                "Record the fleet's pin in the key file: muster backup key {} --replace-pin --ca {pin}",
+                "Record the fleet's pin in the key file: muster fleet backup key {} --replace-pin --ca {pin}",
                 file.display()
             ),
             None => format!("Keep the fleet's pin with the passphrase: a restore needs it as --ca {pin}"),

@@ -1,4 +1,4 @@
-//! `muster bundle`: creates, uploads, lists and deletes bundles.
+//! `muster fleet bundle`: creates, uploads and deletes bundles.
 
 pub(crate) mod create;
 
@@ -18,21 +18,19 @@ use crate::exit::{Exit, Failure};
 /// The maximum size of a bundle's index, in bytes. Most of it is for the names of images.
 const INDEX_BYTES_MAX: u64 = 256 * 1024;
 
-/// Subcommands of `muster bundle`.
+/// Subcommands of `muster fleet bundle`.
 #[derive(Debug, Subcommand)]
 pub enum BundleCommand {
     /// Download the binaries and images of a Kubernetes version into one file; needs no server
     Create(Box<create::Args>),
     /// Verify a bundle and upload it to the servers; resumes an interrupted upload
     Upload {
-        /// File from `muster bundle create`
+        /// File from `muster fleet bundle create`
         file: PathBuf,
         /// Replace a bundle with the same version and architecture but other content
         #[arg(long)]
         replace: bool,
     },
-    /// List the uploaded bundles, and how many servers have each
-    List,
     /// Delete a bundle that no pool or rollout needs
     Delete {
         /// Kubernetes version, e.g. v1.36.3
@@ -50,7 +48,6 @@ pub(crate) async fn run(command: BundleCommand, session: &Session, console: &mut
         BundleCommand::Upload { file, replace } => {
             artifact::upload(&open(&file, console)?, replace, session, console).await
         }
-        BundleCommand::List => artifact::list(ArtifactKind::Bundle, session, console).await,
         BundleCommand::Delete { version, options } => {
             let name = format!("v{}", version.trim_start_matches('v'));
             artifact::delete((ArtifactKind::Bundle, name), options, session, console).await
@@ -68,7 +65,8 @@ fn open(path: &Path, console: &mut Console) -> Result<Local, Failure> {
     verify(path, bar.wrap_read(file)).map_err(|error| {
         let problem =
             format!("{name} is damaged or not a bundle: {}; nothing was uploaded", plain(&format!("{error:#}")));
-        Failure::new(Exit::Invalid, problem).with_next("copy the file again, or create it with `muster bundle create`")
+        Failure::new(Exit::Invalid, problem)
+            .with_next("copy the file again, or create it with `muster fleet bundle create`")
     })
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod addons;
 mod apply;
 pub(crate) mod args;
+pub(crate) mod ca_pin;
 pub(crate) mod convert;
 mod create;
 mod delete;
@@ -22,13 +23,12 @@ use muster_proto::admin::v1::{Cluster, maintain_nodes_request::Action};
 
 use crate::client::Session;
 use crate::cluster::args::ClusterCommand;
-use crate::cluster::output::describe_cluster;
 use crate::console::{Console, plain};
 use crate::enrolment::EnrolmentEndpoint;
 use crate::exit::{Exit, Failure};
 use crate::maintenance::{clusters, rollout};
-use crate::show::{self, listing};
-use crate::{certificate_renewal, etcd_backup, selection};
+use crate::show;
+use crate::{certificate_renewal, etcd, etcd_backup};
 
 pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
@@ -53,8 +53,10 @@ pub(super) async fn run(
         ClusterCommand::Schema => return gitops::schema(console),
         ClusterCommand::Diff(args) => return Box::pin(apply::diff(&args, session, console)).await,
         ClusterCommand::Export { name } => gitops::export(name.as_deref().or(chosen), session, console).await?,
-        ClusterCommand::Credentials(args) => import::replace_credentials(&args, session, console).await?,
-        ClusterCommand::Rbac { name, link } => rbac::run(&name, link.as_ref(), session, console).await?,
+        ClusterCommand::Credentials(args) => import::replace_credentials(&args, chosen, session, console).await?,
+        ClusterCommand::Rbac { name, link } => {
+            rbac::run(name.as_deref().or(chosen), link.as_ref(), session, console).await?
+        }
         ClusterCommand::Renew { name, node, force, dry_run: true, .. } => {
             Box::pin(certificate_renewal::dry_run(name.as_deref().or(chosen), node.as_deref(), force, session, console))
                 .await?
@@ -80,20 +82,14 @@ pub(super) async fn run(
         ClusterCommand::Resume(args) => {
             Box::pin(rollout::control(rollout::Action::Resume, &args, chosen, session, console)).await?
         }
-        ClusterCommand::List { selector: None } => listing::show(&session.clusters("").await?, false, console)?,
-        ClusterCommand::List { selector: Some(selector) } => {
-            listing::show(&selection::matching(&selector, session).await?, false, console)?
-        }
         ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,
         ClusterCommand::Restore(args) => Box::pin(restore::run(&args, session, console)).await?,
         ClusterCommand::AcceptData { name, yes } => {
             Box::pin(restore::accept_data(&name, yes, session, console)).await?
         }
         ClusterCommand::Snapshot(command) => Box::pin(etcd_backup::run(command, chosen, session, console)).await?,
-        ClusterCommand::Describe { name } => {
-            let cluster = session.cluster(&name).await?;
-            Box::pin(describe_cluster(&cluster, session, console)).await?;
-        }
+        ClusterCommand::Etcd(command) => return Box::pin(etcd::run(command, session, chosen, console)).await,
+        ClusterCommand::CaPin { file } => return ca_pin::run(&file, console),
     }
     Ok(Exit::Done)
 }
@@ -104,7 +100,7 @@ fn with_name_conflict_hint(failure: Failure, name: &str) -> Failure {
         return failure;
     }
     failure.with_next(format!(
-        "muster cluster describe {name}; muster cluster apply -f FILE changes it; muster cluster delete {name} \
+        "muster describe cluster {name}; muster cluster apply -f FILE changes it; muster cluster delete {name} \
          deletes it and frees the name"
     ))
 }

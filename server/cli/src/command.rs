@@ -9,9 +9,7 @@ mod describe;
 mod events;
 mod get;
 mod help;
-mod join_command;
 mod phase;
-mod pin;
 mod seal;
 pub(crate) mod status;
 mod user;
@@ -25,21 +23,18 @@ mod tests;
 use muster_trust::Pin;
 
 use crate::args::{
-    AuditCommand, BackupArgs, BackupCommand, BundleCommand, ClusterCommand, Command, ContextCommand, ImportArgs,
-    LockCommand, NodeCommand,
+    AuditCommand, BackupArgs, BackupCommand, BundleCommand, ClusterCommand, Command, ContextCommand, FleetCommand,
+    ImportArgs,
 };
 use crate::client::{Session, renewal};
 use crate::cluster::{self, import};
-use crate::common_args::{GetArgs, Globals, Kind};
+use crate::common_args::Globals;
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use crate::job::{self, lock};
-use crate::{
-    audit, backup, bundle, context, etcd, kubeconfig, login, node, operation, os_image, server, snippet, token,
-};
+use crate::{audit, backup, bundle, context, kubeconfig, login, node, operation, os_image, server, snippet, token};
 
-/// Runs a CLI command. Commands such as `serve` and `doctor` are not handled here, but dispatched
+/// Runs a CLI command. Commands such as `server run` and `doctor` are not handled here, but dispatched
 /// by [`super::run`].
 ///
 /// # Errors
@@ -52,17 +47,23 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     match command {
-        Command::Pin(args) => pin::run(&args, console),
-        Command::Backup(BackupArgs { command: Some(command), .. }) if !matches!(command, BackupCommand::Now) => {
+        Command::Cluster(ClusterCommand::CaPin { file }) => cluster::ca_pin::run(&file, console),
+        Command::Fleet(FleetCommand::Backup(BackupArgs { command: Some(command), .. }))
+            if !matches!(command, BackupCommand::Now) =>
+        {
             Box::pin(backup::run_offline(&command, count_backup, globals, environment, console)).await
         }
         Command::Cluster(ClusterCommand::Import(ImportArgs { kubeadm: Some(file), name, .. })) => {
             import::print_cluster_file(&file, name, console)
         }
         Command::Cluster(ClusterCommand::Validate { file, dirs }) => cluster::gitops::validate(&file, &dirs, console),
-        Command::Bundle(BundleCommand::Create(args)) => bundle::create::run(&args, environment, console),
+        Command::Fleet(FleetCommand::Bundle(BundleCommand::Create(args))) => {
+            bundle::create::run(&args, environment, console)
+        }
         Command::Cluster(ClusterCommand::Schema) => cluster::gitops::schema(console),
-        Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),
+        Command::Fleet(FleetCommand::Audit(AuditCommand::Verify(args))) => {
+            audit::verify(&args, globals, environment, console)
+        }
         Command::Context(command @ ContextCommand::Add { .. }) => {
             contexts::run(&command, &context::own_file(globals, environment)?, console)
         }
@@ -138,7 +139,7 @@ async fn follow_root(
 /// Validates the arguments that can be checked without a server, before a context is loaded.
 pub(crate) fn validate_args(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Backup(args) => backup::validate_args(args),
+        Command::Fleet(FleetCommand::Backup(args)) => backup::validate_args(args),
         Command::Cluster(command) => cluster::validate_args(command),
         Command::Token(command) => token::validate_args(command),
         Command::Snippet(args) => snippet::validate_args(args),
@@ -155,51 +156,53 @@ pub(crate) async fn call(
 ) -> Result<Exit, Failure> {
     let cluster = globals.cluster.as_deref();
     match command {
-        Command::Audit(command) => audit::run(&command, session, console).await,
-        Command::Backup(args) => backup::run(&args, session, console).await,
-        Command::Bundle(command) => Box::pin(bundle::run(command, session, console)).await,
-        Command::Agent(command) => Box::pin(crate::agent::run(command, session, cluster, console)).await,
-        Command::OsImage(command) => Box::pin(os_image::run(command, session, console)).await,
         Command::Cluster(command) => Box::pin(cluster::run(command, session, cluster, console)).await,
-        Command::JoinCommand(args) => join_command::run(&args, session, cluster, console).await,
         Command::Token(command) => token::run(command, session, cluster, console).await,
-        Command::Get(args) | Command::Nodes(args) | Command::Node(NodeCommand::List(args)) => {
-            get::run(&args, session, cluster, console).await
-        }
+        Command::Get(args) => Box::pin(get::run(&args, session, cluster, console)).await,
         Command::Describe(args) => describe::run(&args, session, cluster, console).await,
         Command::Status(args) => status::run(args.selector.as_ref(), session, console).await,
         Command::Wait(args) => wait::run(&args, session, globals, console).await,
         Command::Events(args) => events::run(&args, session, cluster, console).await,
         Command::Logs(args) => events::logs(&args, session, cluster, console).await,
         Command::Node(command) => Box::pin(node::run(command, session, cluster, console)).await,
-        Command::Issuer(command) => Box::pin(login::issuer::run(command, session, console)).await,
-        Command::Ca(command) => ca::run(&command, session, console).await,
         Command::Server(command) => server::run(command, session, console).await,
-        Command::Etcd(command) => etcd::run(command, session, cluster, console).await,
-        Command::Job(command) => job::run(command, session, cluster, console).await,
-        Command::Operation(command) => {
-            Box::pin(operation::run(command, session, cluster, console)).await.map(|()| Exit::Done)
-        }
-        Command::Lock(LockCommand::List) => get::run(&GetArgs::all(Kind::Locks), session, cluster, console).await,
-        Command::Lock(LockCommand::Release(args)) => lock::free(&args, session, cluster, console).await,
-        Command::Seal(command) => seal::run(command, session, console).await,
+        Command::Fleet(command) => Box::pin(call_for_fleet(command, session, cluster, console)).await,
+        Command::Operation(command) => Box::pin(operation::run(command, session, console)).await.map(|()| Exit::Done),
         Command::Snippet(args) => snippet::run(&args, session, console).await,
         Command::Dashboard(_) => dashboard_link::run(session, console).await,
         Command::Version(_) => status::versions(session, console).await,
-        Command::Serve(_)
-        | Command::Demo(_)
-        | Command::Storage(_)
+        Command::Demo(_)
         | Command::User(_)
         | Command::Kubeconfig(_)
         | Command::Login(_)
         | Command::Logout
         | Command::Context(_)
-        | Command::Restore(_)
         | Command::Doctor(_)
-        | Command::Support(_)
-        | Command::Pin(_)
         | Command::Completion(_)
-        | Command::Manual(_)
-        | Command::Help(_) => Err(Failure::new(Exit::Failed, "internal error: this command does not call a server")),
+        | Command::Help(_) => Err(not_a_call()),
     }
+}
+
+/// Dispatches the subcommands of `muster fleet` that call a server.
+async fn call_for_fleet(
+    command: FleetCommand,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    match command {
+        FleetCommand::Backup(args) => backup::run(&args, session, console).await,
+        FleetCommand::Seal(command) => seal::run(command, session, console).await,
+        FleetCommand::Ca(command) => ca::run(&command, session, console).await,
+        FleetCommand::Audit(command) => audit::run(&command, session, console).await,
+        FleetCommand::Issuer(command) => Box::pin(login::issuer::run(command, session, console)).await,
+        FleetCommand::Bundle(command) => Box::pin(bundle::run(command, session, console)).await,
+        FleetCommand::OsImage(command) => Box::pin(os_image::run(command, session, console)).await,
+        FleetCommand::Agent(command) => Box::pin(crate::agent::run(command, session, cluster, console)).await,
+        FleetCommand::Restore(_) | FleetCommand::Storage(_) | FleetCommand::Support(_) => Err(not_a_call()),
+    }
+}
+
+fn not_a_call() -> Failure {
+    Failure::new(Exit::Failed, "internal error: this command does not call a server")
 }

@@ -5,7 +5,7 @@ pub mod values;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Arg, Args, ValueEnum};
+use clap::{Args, ValueEnum};
 
 use crate::common_args::values::LabelQuery;
 
@@ -73,8 +73,9 @@ pub enum Format {
     Name,
 }
 
-/// A resource kind that `muster get` can list.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+/// A resource kind of `muster get` and `muster describe`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, strum::Display)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Kind {
     /// Nodes, and machines pending approval.
     #[value(alias = "node", alias = "no")]
@@ -85,15 +86,42 @@ pub enum Kind {
     /// Pools of all clusters.
     #[value(alias = "pool")]
     Pools,
+    /// Upgrades, reboots and other long-running work, running or recently finished.
+    #[value(alias = "operation")]
+    Operations,
+    /// etcd snapshots, and the servers that hold a copy.
+    #[value(alias = "snapshot")]
+    Snapshots,
+    /// Add-ons, such as the CNI plugin, and whether they are ready.
+    #[value(alias = "addon")]
+    Addons,
+    /// Members of a cluster's etcd with their role and health, as last observed.
+    #[value(alias = "etcd-member", alias = "etcd")]
+    EtcdMembers,
+    /// Pending, running and recently finished jobs of nodes.
+    #[value(alias = "job")]
+    Jobs,
     /// Enrolment and bootstrap tokens, without their secrets.
     #[value(alias = "token")]
     Tokens,
     /// Locks that serialise cluster operations, with the nodes that hold or wait for them.
     #[value(alias = "lock")]
     Locks,
-    /// Muster servers.
+    /// Muster servers with their state, role and replication lag.
     #[value(alias = "server")]
     Servers,
+    /// Users with their roles.
+    #[value(alias = "user")]
+    Users,
+    /// OpenID Connect issuers with their rules.
+    #[value(alias = "issuer")]
+    Issuers,
+    /// Uploaded bundles of Kubernetes binaries and images.
+    #[value(alias = "bundle")]
+    Bundles,
+    /// Uploaded OS images.
+    #[value(alias = "os-image")]
+    OsImages,
     /// Events that record changes and failures in the fleet.
     #[value(alias = "event", alias = "ev")]
     Events,
@@ -121,20 +149,38 @@ pub struct GetArgs {
     /// Show only nodes in this phase, e.g. Ready or PendingApproval
     #[arg(long, value_name = "PHASE")]
     pub phase: Option<String>,
-    /// Watch for changes after listing
+    /// Show only this node's jobs, including its join steps
+    #[arg(long, value_name = "NODE")]
+    pub node: Option<String>,
+    /// List servers from the contacted server's local state, without a quorum; it may be outdated
+    #[arg(long, conflicts_with_all = ["id", "watch"])]
+    pub stale: bool,
+    /// Include removed servers
+    #[arg(long, conflicts_with_all = ["id", "watch"])]
+    pub all: bool,
+    /// Watch nodes, clusters, pools, tokens, locks, servers or events for changes after listing
     #[arg(short, long)]
     pub watch: bool,
+    /// Whether to print all fields of each resource instead of a table, for `muster describe`.
+    #[arg(skip)]
+    pub details: bool,
 }
 
 impl GetArgs {
-    /// Returns arguments that list all resources of `kind`, without filters or a watch.
-    pub(crate) fn all(kind: Kind) -> Self {
-        Self { kind, id: None, selector: None, pool: None, role: None, phase: None, watch: false }
+    /// Returns arguments that select the resource of `kind` with this name or ID.
+    pub(crate) fn one(kind: Kind, id: &str) -> Self {
+        Self {
+            kind,
+            id: Some(id.to_owned()),
+            selector: None,
+            pool: None,
+            role: None,
+            phase: None,
+            node: None,
+            stale: false,
+            all: false,
+            watch: false,
+            details: false,
+        }
     }
-}
-
-/// Adapts the arguments of `muster get` for `muster node list`: makes `kind` a hidden option that
-/// defaults to `nodes`.
-pub(crate) fn default_to_nodes(kind: Arg) -> Arg {
-    kind.long("kind").hide(true).required(false).default_value("nodes")
 }

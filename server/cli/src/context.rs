@@ -270,7 +270,7 @@ fn read(path: &Path) -> Result<Config, Failure> {
         let failure = invalid(&format!("cannot read the client configuration: {}: {error}", path.display()));
         match error.kind() {
             std::io::ErrorKind::NotFound => failure.with_next(
-                "on a voting server's host, run this as root, or as the user who runs `muster serve`; to set up a new \
+                "on a voting server's host, run this as root, or as the user who runs `muster server run`; to set up a new \
                  server: muster server init. Elsewhere, run `muster login`, or import the directory that `muster user add` created: \
                  muster context add NAME FOLDER",
             ),
@@ -392,7 +392,7 @@ mod tests {
         let globals = Globals { config: Some("/nonexistent/config.toml".into()), ..Globals::default() };
         let failure = choose(&globals, &Environment::default()).unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
-        assert!(failure.next.unwrap().contains("muster serve"));
+        assert!(failure.next.unwrap().contains("muster server run"));
     }
 
     #[test]

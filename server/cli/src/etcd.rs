@@ -1,4 +1,4 @@
-//! `muster etcd`: lists, defragments and removes members of a cluster's etcd.
+//! Lists, defragments and removes the members of a cluster's etcd.
 
 pub(crate) mod args;
 mod defragment;
@@ -7,12 +7,12 @@ pub mod output;
 use muster_proto::admin::v1::{Cluster, Etcd, EtcdMember, RemoveEtcdMemberRequest};
 
 use crate::client::{Session, request_id};
-use crate::common_args::Format;
+use crate::common_args::{Format, GetArgs};
 use crate::console::{Console, Document, optional, plain};
 use crate::etcd::args::{EtcdCommand, RemoveEtcdMemberArgs};
 use crate::etcd::output::{etcd_problem, etcd_table};
 use crate::exit::{Exit, Failure};
-use crate::show;
+use crate::show::{self, resources};
 
 pub(super) async fn run(
     command: EtcdCommand,
@@ -21,19 +21,19 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     match command {
-        EtcdCommand::List(args) => {
-            let cluster = session.chosen_cluster(args.name.as_deref().or(chosen)).await?;
-            list(&cluster, console)?;
-        }
         EtcdCommand::Defragment(args) => Box::pin(defragment::run(&args, chosen, session, console)).await?,
         EtcdCommand::Remove(args) => remove(&args, session, console).await?,
     }
     Ok(Exit::Done)
 }
 
-fn list(cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
-    let etcd = observed_etcd(cluster)?;
+/// Prints the members that `args` selects.
+pub(crate) fn list(args: &GetArgs, cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
+    let observed = observed_etcd(cluster)?;
+    let label = |member: &EtcdMember| format!("{}/{}", name(member), member.name);
+    let etcd = &Etcd { members: resources::select(observed.members.clone(), args, label)?, ..observed.clone() };
     match console.format {
+        _ if args.details => resources::print_details(&etcd.members, console)?,
         Format::Json | Format::Yaml => console.document(&Document::new("Etcd", etcd))?,
         Format::Name => {
             for member in &etcd.members {
@@ -53,7 +53,8 @@ async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Co
     let cluster = session.cluster(&args.name).await?;
     let of = show::cluster_name(&cluster);
     let etcd = observed_etcd(&cluster)?;
-    let found = find_member(etcd, &args.member).map_err(|failure| failure.with_next(format!("muster etcd list {of}")));
+    let found = find_member(etcd, &args.member)
+        .map_err(|failure| failure.with_next(format!("muster get etcd-members --cluster {of}")));
     // An outdated member list does not show that the member is gone.
     let Some(member) = optional(found, args.ignore_not_found && etcd.problem.is_empty(), console)?.cloned() else {
         return Ok(());
@@ -75,7 +76,7 @@ async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Co
         return console.print_dry_run("Cluster", &after, &name(&member), &what);
     }
     console.print_result("Cluster", &after, &name(&member), &format!("{} is being removed", name(&member)))?;
-    console.next(&format!("muster etcd list {of} shows when it is gone"));
+    console.next(&format!("muster get etcd-members --cluster {of} shows when it is gone"));
     Ok(())
 }
 
@@ -89,7 +90,7 @@ fn observed_etcd(cluster: &Cluster) -> Result<&Etcd, Failure> {
         let name = plain(&show::cluster_name(cluster));
         let why = "its members have not been observed yet";
         Failure::new(Exit::Conflict, format!("no etcd status for cluster {name}: {why}"))
-            .with_next(format!("muster cluster describe {name}"))
+            .with_next(format!("muster describe cluster {name}"))
     })
 }
 

@@ -3,7 +3,7 @@
 pub(crate) mod args;
 mod open;
 pub mod output;
-mod several;
+pub(crate) mod several;
 
 use std::io::Write as _;
 use std::ops::ControlFlow;
@@ -20,7 +20,6 @@ use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, format_timestamp, plain};
 use crate::etcd_backup::args::SnapshotCommand;
 use crate::exit::{Exit, Failure};
-use crate::selection::{self, Selection};
 use crate::show::listing::show;
 use crate::{backup, new_file, operation};
 
@@ -44,18 +43,10 @@ pub(super) async fn run(
             check_taken(&taken, console)?;
             show(&[taken], true, console)
         }
-        SnapshotCommand::List(Selection { selector: Some(selector), .. }) => {
-            several::list(&selection::matching(&selector, session).await?, console)
-        }
-        SnapshotCommand::List(Selection { name, selector: None }) => {
-            let cluster = session.chosen_cluster(name.as_deref().or(chosen)).await?;
-            show(cluster.snapshots.as_ref().map_or(&[][..], |all| all.items.as_slice()), false, console)?;
-            warn_of_problems(&cluster, console);
-            Ok(())
-        }
         SnapshotCommand::Drill { name, number, no_wait } => {
             let number = number.unwrap_or_default();
-            let request = DrillEtcdSnapshotRequest { request_id: request_id(), cluster: name, number };
+            let cluster = session.chosen_cluster(name.as_deref().or(chosen)).await?.id;
+            let request = DrillEtcdSnapshotRequest { request_id: request_id(), cluster, number };
             Box::pin(drill(request, no_wait, session, console)).await
         }
         SnapshotCommand::Pin { name, number } => {

@@ -174,7 +174,7 @@ impl Failure {
                     "compare the clock of this machine with that of the server"
                 }
                 _ => {
-                    "compare the context's ca_hash with `muster pin` on a server. If the fleet's CAs were rotated \
+                    "compare the context's ca_hash with `muster cluster ca-pin` on a server. If the fleet's CAs were rotated \
                      since your last command, ask an administrator to add you again (`muster user add`)"
                 }
             };

@@ -1,4 +1,4 @@
-//! `muster job`: lists jobs. `muster node inspect` submits one.
+//! Lists the jobs of nodes, and submits them for commands such as `muster node inspect`.
 
 pub(crate) mod args;
 pub(crate) mod lock;
@@ -10,24 +10,16 @@ use muster_proto::admin::v1::{Job, ListJobsRequest, SubmitJobRequest};
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::job::args::JobCommand;
-use crate::show::listing::{ClusterColumn, show, show_with};
+use crate::show::listing::show;
 
-pub(super) async fn run(
-    JobCommand::List { node }: JobCommand,
-    session: &Session,
-    cluster: Option<&str>,
-    console: &mut Console,
-) -> Result<Exit, Failure> {
+/// Returns the jobs of `node`, or the pending, running and recently finished jobs of all nodes.
+pub(crate) async fn list(node: Option<&str>, session: &Session, cluster: Option<&str>) -> Result<Vec<Job>, Failure> {
     let node = match node {
-        Some(node) => session.node(&node, cluster).await?.id,
+        Some(node) => session.node(node, cluster).await?.id,
         None => String::new(),
     };
     let request = ListJobsRequest { cluster: cluster.unwrap_or_default().to_owned(), node, ..Default::default() };
-    let jobs = session.list(&request).await?;
-    let column = ClusterColumn::of::<Job>(session, cluster, console.format).await?;
-    show_with(&jobs, false, column, console)?;
-    Ok(Exit::Done)
+    session.list(&request).await
 }
 
 /// Gives the node with this name or ID a job of this kind.

@@ -4,7 +4,7 @@
 //! [`args`] defines the command line, and [`run`] dispatches a parsed command. API commands live in
 //! `command`, one file each. They select a fleet through [`context`] and call it through a
 //! [`client::Session`], which fails over between servers. Commands that need server code, such as
-//! `serve`, are supplied by the binary as [`Runners`], so this crate does not depend on the
+//! `server run`, are supplied by the binary as [`Runners`], so this crate does not depend on the
 //! server's crates.
 //!
 //! `console` and `show` format the output: data goes to stdout and messages to stderr. Errors are
@@ -79,8 +79,8 @@ use muster_secrets::backup::{Archive, BackupError, BackupFile, Counts, Recipient
 use tokio::runtime::Builder;
 
 use crate::args::{
-    Cli, ClusterCommand, Command, DashboardArgs, DemoArgs, DoctorArgs, InitServerArgs, JoinServerArgs, RestoreArgs,
-    ServeArgs, ServerCommand, StorageCommand,
+    Cli, ClusterCommand, Command, DashboardArgs, DemoArgs, DoctorArgs, FleetCommand, HelpArgs, InitServerArgs,
+    JoinServerArgs, RestoreArgs, ServeArgs, ServerCommand, StorageCommand,
 };
 pub use crate::backup::OpenedBackup;
 use crate::backup::args::StoppedArgs;
@@ -109,7 +109,7 @@ pub type ServeDashboard = for<'a> fn(
 /// exits with that failure's code.
 pub type Task<T = ()> = Pin<Box<dyn Future<Output = anyhow::Result<T>>>>;
 
-/// Implementations of the commands that do not just call the admin API, such as `muster serve`.
+/// Implementations of the commands that do not just call the admin API, such as `muster server run`.
 /// `main` supplies them, so that this crate does not depend on the server's crates.
 #[derive(Debug, Clone, Copy)]
 pub struct Runners {
@@ -135,7 +135,7 @@ pub struct Runners {
     pub inspect_host: fn(&DoctorArgs, bool) -> HostInspection,
     /// Restores the data directory of a stopped server from a decrypted backup.
     pub restore: fn(RestoreArgs, OpenedBackup) -> Task,
-    /// Decodes a backup for `muster backup verify`.
+    /// Decodes a backup for `muster fleet backup verify`.
     pub count_backup: CountBackup,
     /// Returns the command-line definition of `muster-agent`, for generating its manual pages.
     pub agent: fn() -> clap::Command,
@@ -151,7 +151,7 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
     }
     let is_diff = matches!(cli.command, Command::Cluster(ClusterCommand::Diff(_)));
     let outcome = match cli.command {
-        Command::Serve(args) => {
+        Command::Server(ServerCommand::Run(args)) => {
             // This thread serves the Raft log and the peers. The server starts more threads for
             // everything else.
             done(block_on(Builder::new_multi_thread().worker_threads(1), (runners.serve)(args)))
@@ -169,31 +169,38 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         Command::Server(ServerCommand::Join(args)) => {
             done(block_on_all_cores((runners.join)(JoinServerArgs { json: console.format == Format::Json, ..args })))
         }
-        Command::Storage(StorageCommand::Backup(args)) => {
+        Command::Fleet(FleetCommand::Storage(StorageCommand::Backup(args))) => {
             backup::back_up_stopped_server(&args, &mut console, |recipient| {
                 block_on_all_cores((runners.backup)(args.server.clone(), recipient))
             })
         }
-        Command::Storage(command) => done(block_on_all_cores((runners.storage)(command))),
-        Command::Restore(args) => backup::for_restore(&args.source, &args.open, &environment, &mut console)
-            .and_then(|backup| done(block_on_all_cores((runners.restore)(args, backup)))),
+        Command::Fleet(FleetCommand::Storage(command)) => done(block_on_all_cores((runners.storage)(command))),
+        Command::Fleet(FleetCommand::Restore(args)) => {
+            backup::for_restore(&args.source, &args.open, &environment, &mut console)
+                .and_then(|backup| done(block_on_all_cores((runners.restore)(args, backup))))
+        }
         Command::Doctor(args) => {
             let inspection = (runners.inspect_host)(&args, context::config_exists(&cli.globals, &environment));
             block_on_client(limit, doctor::run(&inspection, &cli.globals, &environment, &mut console))
         }
-        Command::Support(args) => {
+        Command::Fleet(FleetCommand::Support(args)) => {
             let inspection = (runners.inspect_host)(&args.host, context::config_exists(&cli.globals, &environment));
             block_on_client(limit, support::run(&args, &inspection, &cli.globals, &environment, &mut console))
         }
         Command::Dashboard(args) if !args.link => {
             block_on_client(limit, (runners.dashboard)(&args, &cli.globals, &environment, &mut console))
         }
-        Command::Manual(args) => command::manual(&args, (runners.agent)()),
+        Command::Help(HelpArgs { man_pages: Some(directory), .. }) => command::manual(&directory, (runners.agent)()),
         command => block_on_client(
             limit,
             command::run(command, runners.count_backup, &cli.globals, &environment, &mut console),
         ),
     };
+    report(outcome, is_diff, &mut console)
+}
+
+/// Prints a command's failure, and returns its exit code.
+fn report(outcome: Result<Exit, Failure>, is_diff: bool, console: &mut Console) -> ExitCode {
     let exit = match outcome {
         Ok(exit) => exit,
         Err(mut failure) => {

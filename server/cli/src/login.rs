@@ -127,7 +127,7 @@ fn with_arguments(mut context: Context, args: &LoginArgs, globals: &Globals) -> 
         }
     }
     if context.ca_hash.is_empty() || context.sign_in_servers.is_empty() {
-        let next = "muster login ADDRESS --ca PIN; an administrator gets this command from `muster issuer list`";
+        let next = "muster login ADDRESS --ca PIN; an administrator gets this command from `muster get issuers`";
         return Err(
             Failure::new(Exit::Usage, "the first sign-in needs a server's address and the fleet's pin").with_next(next)
         );

@@ -7,6 +7,7 @@ mod approve_new;
 pub(crate) mod args;
 pub mod critical_path;
 mod import;
+pub(crate) mod join_command;
 pub mod logs;
 pub mod output;
 mod recognised;
@@ -26,6 +27,7 @@ use crate::client::{Client, Session, request_id};
 use crate::common_args::values::has_labels;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
+use crate::job::lock;
 use crate::maintenance::node;
 use crate::node::args::{NodeArgs, NodeCommand};
 use crate::node::output::shown_phase;
@@ -105,7 +107,7 @@ impl NodeAction {
         match self {
             NodeAction::Deny | NodeAction::Remove => "muster get nodes".to_owned(),
             NodeAction::Retry if !matches!(node.phase(), Phase::Failed | Phase::Installing | Phase::Preflight) => {
-                format!("muster cluster describe {}", node.cluster)
+                format!("muster describe cluster {}", node.cluster)
             }
             NodeAction::Retry | NodeAction::Unlock => format!("muster wait node/{id} --for phase=Ready"),
             NodeAction::Lock => {
@@ -124,11 +126,8 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let (action, args) = match command {
-        NodeCommand::List(_) => return Err(Failure::new(Exit::Failed, "internal error: `muster get` lists nodes")),
-        NodeCommand::Describe { node } => {
-            let node = session.node(&node, cluster).await?;
-            return output::describe_node(&node, session, console).await.map(|()| Exit::Done);
-        }
+        NodeCommand::JoinCommand(args) => return Box::pin(join_command::run(&args, session, cluster, console)).await,
+        NodeCommand::ReleaseLock(args) => return Box::pin(lock::free(&args, session, cluster, console)).await,
         NodeCommand::Approve(args) if args.matching || args.returned => {
             return approve_known::run(&args, session, cluster, console).await;
         }

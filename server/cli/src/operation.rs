@@ -1,4 +1,4 @@
-//! `muster operation`: lists, describes, waits for, cancels and retries operations of any kind.
+//! `muster operation`: waits for, cancels and retries operations of any kind.
 
 mod output;
 mod progress;
@@ -12,7 +12,7 @@ use muster_proto::admin::v1::{
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::Failure;
-use crate::show::listing::{Item as _, show};
+use crate::show::listing::Item as _;
 pub use output::{node_progress, progress_summary, requester, state};
 pub(crate) use wait::{finish, follow, require_success, watch};
 
@@ -22,13 +22,6 @@ pub(crate) const ROLLOUT_TYPES: &[&str] = &["upgrade", "configuration-change", "
 /// Subcommands of `muster operation`.
 #[derive(Debug, Subcommand)]
 pub enum OperationCommand {
-    /// List running and recently finished operations
-    List,
-    /// Show an operation's progress or outcome, and its result for each node
-    Describe {
-        /// Operation ID, e.g. op-17
-        operation: String,
-    },
     /// Show an operation's progress until it ends or stops; exits with 0 only if it succeeds
     Wait {
         /// Operation ID, e.g. op-17
@@ -49,21 +42,8 @@ pub enum OperationCommand {
     },
 }
 
-pub(super) async fn run(
-    command: OperationCommand,
-    session: &Session,
-    cluster: Option<&str>,
-    console: &mut Console,
-) -> Result<(), Failure> {
+pub(super) async fn run(command: OperationCommand, session: &Session, console: &mut Console) -> Result<(), Failure> {
     match command {
-        OperationCommand::List => show(&list(cluster.unwrap_or_default(), session).await?, false, console),
-        OperationCommand::Describe { operation } => {
-            let operation = get(&operation, session).await?;
-            let text = Box::pin(render(&operation, session, console)).await?;
-            print(&operation, &text, console)?;
-            console.next(&plain(&muster_proto::fix_sentence(&operation.stopped.unwrap_or_default().fix)));
-            Ok(())
-        }
         OperationCommand::Wait { operation } => {
             finish(&[get(&operation, session).await?], false, session, console).await
         }
@@ -79,7 +59,16 @@ pub(super) async fn run(
     }
 }
 
-async fn get(id: &str, session: &Session) -> Result<Operation, Failure> {
+/// Prints an operation's progress or outcome, and its result for each node.
+pub(crate) async fn describe(id: &str, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let operation = get(id, session).await?;
+    let text = Box::pin(render(&operation, session, console)).await?;
+    print(&operation, &text, console)?;
+    console.next(&plain(&muster_proto::fix_sentence(&operation.stopped.unwrap_or_default().fix)));
+    Ok(())
+}
+
+pub(crate) async fn get(id: &str, session: &Session) -> Result<Operation, Failure> {
     let request = GetOperationRequest { operation: id.trim_start_matches("operation/").to_owned() };
     session.call(async |client| client.operations().get_operation(request.clone()).await).await
 }
@@ -136,7 +125,7 @@ async fn rollout_of(operation: &Operation, session: &Session) -> Result<Option<R
     Ok(session.cluster(&operation.cluster).await?.maintenance.and_then(|maintenance| maintenance.rollout))
 }
 
-/// Renders the text of `muster operation describe`.
+/// Renders the text of `muster describe operation`.
 async fn render(operation: &Operation, session: &Session, console: &Console) -> Result<String, Failure> {
     let mut fields = output::fields(operation);
     if let Some(rollout) = Box::pin(rollout_of(operation, session)).await? {

@@ -1,4 +1,4 @@
-//! `muster os-image`: uploads, lists and deletes OS images.
+//! `muster fleet os-image`: uploads and deletes OS images.
 
 use std::fs::File;
 use std::io;
@@ -17,7 +17,7 @@ use crate::exit::{Exit, Failure};
 /// `Documentation/arch/x86/boot.rst` and `Documentation/arch/arm64/booting.rst`.
 const KERNEL_MAGICS: [(&str, u64, &[u8; 4]); 2] = [("x86_64", 0x202, b"HdrS"), ("aarch64", 0x38, b"ARM\x64")];
 
-/// Subcommands of `muster os-image`.
+/// Subcommands of `muster fleet os-image`.
 #[derive(Debug, Subcommand)]
 pub enum OsImageCommand {
     /// Upload an OS image to the servers; resumes an interrupted upload
@@ -34,8 +34,6 @@ pub enum OsImageCommand {
         #[arg(long)]
         replace: bool,
     },
-    /// List the uploaded OS images, and how many servers have each
-    List,
     /// Delete an OS image that no pool needs
     Delete {
         /// Name of the image
@@ -51,7 +49,6 @@ pub(crate) async fn run(command: OsImageCommand, session: &Session, console: &mu
         OsImageCommand::Upload { name, directory, arch, replace } => {
             artifact::upload(&open(name, &directory, arch, console)?, replace, session, console).await
         }
-        OsImageCommand::List => artifact::list(ArtifactKind::OsImage, session, console).await,
         OsImageCommand::Delete { name, options } => {
             artifact::delete((ArtifactKind::OsImage, name), options, session, console).await
         }

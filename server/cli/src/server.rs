@@ -16,7 +16,7 @@ use serde::Serialize;
 use crate::backup::args::OpenBackupArgs;
 use crate::backup::{self, OpenedBackup};
 use crate::client::{Session, request_id};
-use crate::common_args::Format;
+use crate::common_args::{Format, GetArgs};
 use crate::console::{Console, Document, optional, plain};
 use crate::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
 use crate::environment::Environment;
@@ -24,8 +24,8 @@ use crate::exit::{Exit, Failure};
 use crate::fingerprint::{Applicant, confirm_fingerprint};
 use crate::muster_token::MusterToken;
 use crate::server::args::{
-    ApproveServerArgs, CreateServerTokenArgs, FinishServerUpgradeArgs, InitServerArgs, ListServersArgs,
-    RemoveServerArgs, ServerArgs, ServerCommand, ServerTokenCommand, TransferLeaderArgs,
+    ApproveServerArgs, CreateServerTokenArgs, FinishServerUpgradeArgs, InitServerArgs, RemoveServerArgs, ServerArgs,
+    ServerCommand, ServerTokenCommand, TransferLeaderArgs,
 };
 use crate::server::output::server_name;
 use crate::server::output::voters::Voters;
@@ -33,15 +33,14 @@ use crate::show::{self, listing};
 
 /// The hint shown when removing a server fails because the fleet has no quorum.
 const NO_QUORUM_HINT: &str = "muster status; if quorum is permanently lost, this command cannot remove servers: stop a surviving voter and \
-     run on its host: muster storage force-new-cluster";
+     run on its host: muster fleet storage force-new-cluster";
 
 pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         // These commands act on the local host and are handled by the runners from `main`.
-        ServerCommand::Init(_) | ServerCommand::Join(_) => {
+        ServerCommand::Init(_) | ServerCommand::Join(_) | ServerCommand::Run(_) => {
             return Err(Failure::new(Exit::Failed, "internal error: this is not a client command"));
         }
-        ServerCommand::List(args) => list(&args, session, console).await?,
         ServerCommand::Token(ServerTokenCommand::Create(args)) => create_token(&args, session, console).await?,
         ServerCommand::Approve(args) => approve(&args, session, console).await?,
         ServerCommand::Promote(args) => promote(&args, session, console).await?,
@@ -60,12 +59,12 @@ pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut
     Ok(Exit::Done)
 }
 
-pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+pub(super) async fn list(args: &GetArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListServersRequest { server: 0, stale: args.stale, removed: args.all };
     let listed = session.call(async |client| client.servers().list_servers(request).await).await;
     let listed = listed.map_err(|failure| match failure.exit {
         Exit::Unreachable if !args.stale => {
-            failure.with_next("to read one server's local state: muster server list --stale")
+            failure.with_next("to read one server's local state: muster get servers --stale")
         }
         _ => failure,
     })?;
@@ -106,7 +105,7 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
     let listed = session.call(async |client| client.servers().list_servers(request).await).await;
     let warning = listed.ok().and_then(|listed| Voters::after_promotion(&listed.items, args.id).warning());
     warning.iter().for_each(|message| console.info(message));
-    console.next("muster server list shows when it becomes a voter");
+    console.next("muster get servers shows when it becomes a voter");
     Ok(())
 }
 
@@ -127,7 +126,7 @@ async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: 
     let stored = session.call(async |client| client.tokens().create_server_token(request.clone()).await).await?;
     print_token("ServerToken", &token, &endpoint.server_join_command(&token), &stored, to, console)?;
     console.next(
-        "run the command on the new server's host (it works once); then, here: muster server list. With the \
+        "run the command on the new server's host (it works once); then, here: muster get servers. With the \
          package, first run `muster server init --no-start` there, and use muster-on-disk instead of muster",
     );
     Ok(())
@@ -162,7 +161,7 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
     }
     changed(&after, "approved", console)?;
     console.next(&format!(
-        "muster serve on its machine (if its `muster server join` was interrupted, run that again first); then, to \
+        "muster server run on its machine (if its `muster server join` was interrupted, run that again first); then, to \
          make it a voter: muster server promote {}",
         server.id
     ));
@@ -195,12 +194,12 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
             server.id
         ));
         console.info(
-            "It held the CA keys of the fleet and of all clusters. If they may be compromised: muster ca \
+            "It held the CA keys of the fleet and of all clusters. If they may be compromised: muster fleet ca \
              rotate; muster cluster credentials for imported clusters; and rotate each cluster's CAs as the \
              Kubernetes documentation describes",
         );
     }
-    console.next("muster server list shows when it has left; wipe its data directory before its machine joins again");
+    console.next("muster get servers shows when it has left; wipe its data directory before its machine joins again");
     Ok(())
 }
 
@@ -242,7 +241,7 @@ async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: 
         &name,
         &format!("{name} is the leader in term {}", response.raft_term),
     )?;
-    console.next("muster server list");
+    console.next("muster get servers");
     Ok(())
 }
 

@@ -5,6 +5,7 @@ pub mod condition;
 pub(crate) mod event;
 mod fields;
 pub(crate) mod listing;
+pub(crate) mod resources;
 
 pub(super) use event::render_description;
 pub(super) use fields::Fields;

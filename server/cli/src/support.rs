@@ -1,4 +1,4 @@
-//! `muster support FILE`: creates a support bundle with the state of this host and its fleet.
+//! `muster fleet support FILE`: creates a support bundle with the state of this host and its fleet.
 //!
 //! `collect` gathers the contents, `secrets` redacts secrets, and `archive` writes the file.
 //!
@@ -33,7 +33,7 @@ const LEFT_OUT: [(&str, &str); 5] = [
     ("tokens", "their public ids are in fleet/tokens.json; a full token lets machines enrol"),
     ("kubeconfigs", "a kubeconfig grants access to its cluster"),
     ("values in kubeadm fields that are called token, password, secret or key", "they are marked (left out)"),
-    ("the audit log", "export it separately if needed: muster audit export"),
+    ("the audit log", "export it separately if needed: muster fleet audit export"),
 ];
 
 /// A file in the support bundle.

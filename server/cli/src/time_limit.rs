@@ -19,7 +19,7 @@ const CLEANUP_GRACE: Duration = Duration::from_secs(2);
 /// Returns the failure for a command that exceeded `limit`.
 pub fn timed_out(limit: Duration) -> Failure {
     Failure::new(Exit::TimedOut, format!("timed out after {}", muster_model::duration::format(limit)))
-        .with_next("use a longer --timeout. A change may have been applied, and an operation continues: see `muster operation list`")
+        .with_next("use a longer --timeout. A change may have been applied, and an operation continues: see `muster get operations`")
 }
 
 /// Runs `task` until it completes or `limit` elapses.

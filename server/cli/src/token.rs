@@ -19,7 +19,7 @@ pub(super) fn validate_args(command: &TokenCommand) -> Result<(), Failure> {
     let TokenCommand::Create(args) = command else { return Ok(()) };
     if args.print_join_command {
         return Err(Failure::new(Exit::Usage, "kubeadm cannot use the enrolment tokens of `muster token create`")
-            .with_next("muster join-command, which prints a ready-to-use kubeadm join command"));
+            .with_next("muster node join-command, which prints a ready-to-use kubeadm join command"));
     }
     match &args.node {
         Some(name) => check_subdomain(name).map_err(|message| Failure::new(Exit::Invalid, message)),
@@ -35,7 +35,6 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     match command {
         TokenCommand::Create(args) => create(&args, session, cluster, console).await?,
-        TokenCommand::List => listing::show(&session.tokens(cluster.unwrap_or_default()).await?, false, console)?,
         TokenCommand::Revoke(args) => revoke(&args, session, console).await?,
         TokenCommand::Renew(args) => renew(&args, session, console).await?,
     }
@@ -122,7 +121,7 @@ async fn revoke(args: &RevokeTokenArgs, session: &Session, console: &mut Console
         let revoked = session.call(async |client| client.tokens().revoke_token(request.clone()).await).await?;
         changed(revoked, "revoked", console)?;
     }
-    console.next("muster token list");
+    console.next("muster get tokens");
     Ok(())
 }
 
@@ -132,7 +131,7 @@ async fn renew(args: &RenewTokenArgs, session: &Session, console: &mut Console) 
     let renewed = session.call(async |client| client.tokens().renew_token(request.clone()).await).await?;
     let until = format_timestamp(renewed.expires.as_ref());
     changed(renewed, "renewed", console)?;
-    console.next(&format!("it expires at {until}; muster token list"));
+    console.next(&format!("it expires at {until}; muster get tokens"));
     Ok(())
 }
 

@@ -60,7 +60,7 @@ pub enum Error {
     /// The entry requires a newer version of Muster.
     #[error(
         "a Raft log entry needs version {needed} of the state, but this binary supports up to {}: install the release \
-         that the other servers run (`muster server list`), or a later one",
+         that the other servers run (`muster get servers`), or a later one",
         version::newest()
     )]
     Newer {

@@ -126,7 +126,7 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
             ]
         }
         _ if condition.status() == Status::Unknown => {
-            fix!["to see what is unknown" => "muster cluster describe {name}"]
+            fix!["to see what is unknown" => "muster describe cluster {name}"]
         }
         (Type::EtcdDataIntact, _) => data_pause(cluster).map(|pause| pause.fix.clone()).unwrap_or_default(),
         (Type::EtcdQuorum | Type::EtcdMembersReady, _) => fix_members(known, cluster, kind, condition),
@@ -286,10 +286,10 @@ fn fix_space(cluster: &Cluster, reason: &str) -> Fix {
         _ if cluster.spec.as_ref().is_some_and(|spec| spec.read().has_external_etcd()) => {
             fix!["for the external etcd" => "etcdctl compact REVISION", "etcdctl defrag --cluster", "etcdctl alarm disarm"]
         }
-        "NoSpace" => fix!["to free space and clear the alarm" => "muster etcd defragment {name}"],
+        "NoSpace" => fix!["to free space and clear the alarm" => "muster cluster etcd defragment {name}"],
         _ => {
             fix![
-                "to free space" => "muster etcd defragment {name}";
+                "to free space" => "muster cluster etcd defragment {name}";
                 "if that frees too little, delete objects or raise quota-backend-bytes in the cluster file \
                      (docs/troubleshooting/etcd-space.md)";
             ]
@@ -331,7 +331,7 @@ fn fix_virtual_ip(reason: &str) -> Fix {
 fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> Fix {
     match (kind, condition.reason.as_str()) {
         (Type::Drifted, _) => fix![
-            "to see the local changes" => "muster cluster describe {name}";
+            "to see the local changes" => "muster describe cluster {name}";
             "To keep them, add the lines that it prints to the cluster file and apply it; to discard them" => "muster cluster apply -f FILE --overwrite-drift";
         ],
         (_, "RolloutCancelled") => {
@@ -352,7 +352,7 @@ fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> Fix {
             ]
         }
         (_, "Restored") => fix!["apply the cluster file again" => "muster cluster apply -f FILE"],
-        _ => fix!["to see what the update waits for" => "muster cluster describe {name}"],
+        _ => fix!["to see what the update waits for" => "muster describe cluster {name}"],
     }
 }
 
@@ -374,7 +374,7 @@ fn fix_certificates(cluster: &Cluster, condition: &Condition) -> Fix {
         _ => {
             let named = cluster.control_plane_certificates.iter().filter(|it| condition.nodes.contains(&it.node_name));
             let of_renewal = named.map(|plane| plane.fix.clone()).find(|fix| !fix.is_empty());
-            of_renewal.unwrap_or_else(|| fix!["" => "muster cluster describe {name}"])
+            of_renewal.unwrap_or_else(|| fix!["" => "muster describe cluster {name}"])
         }
     }
 }

@@ -14,7 +14,7 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
 }
 
 fn failure(known: &FleetView<'_>, backups: &ScheduledBackups) -> Option<Problem> {
-    let next = fix!["fix the cause, then" => "muster backup now"];
+    let next = fix!["fix the cause, then" => "muster fleet backup now"];
     if !backups.overdue {
         let problem = Problem::new(Kind::BackupFailed, FLEET, "the last backup had an error", &backups.error, next);
         return (!backups.error.is_empty()).then_some(Problem { severity: Severity::Notice.into(), ..problem });

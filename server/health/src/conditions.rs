@@ -124,7 +124,7 @@ impl Subject<'_> {
         let what = format!("Muster is {verb} {} in {name}", show::node_names(nodes.iter().copied()));
         let reason = format!("it is part of the cluster's {}", maintenance::work(self.cluster));
         let reason = if verb == "joining" { "its components are starting" } else { &reason };
-        let fix = fix!["to follow the progress" => "muster cluster describe {name}"];
+        let fix = fix!["to follow the progress" => "muster describe cluster {name}"];
         let mut notice = Problem::new(Kind::InProgress, &name, &what, reason, fix).with_severity(Severity::Notice);
         let has_effects = !effects.is_empty();
         add_effects(&mut notice, effects);

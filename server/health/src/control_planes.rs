@@ -49,7 +49,7 @@ pub(super) fn remove_member(cluster: &Cluster, name: &str, when: &str) -> Fix {
     let id = claim::word(members.find(|it| it.name == name || it.id == name).map_or("MEMBER", |it| &it.id));
     if cluster.etcd.as_ref().is_some_and(|etcd| etcd.problem.is_empty()) {
         let cluster = cluster_name(cluster);
-        return fix!["{when}" => "muster etcd remove {cluster} {id}"];
+        return fix!["{when}" => "muster cluster etcd remove {cluster} {id}"];
     }
     fix!["{when}: on another control plane (docs/clusters/replace-control-plane.md)" => "etcdctl member remove {id}"]
 }

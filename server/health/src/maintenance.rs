@@ -97,7 +97,7 @@ pub(crate) fn closed_gates(cluster: &Cluster) -> Vec<Problem> {
     let name = cluster_name(cluster);
     let describe = |reason: &String| {
         let what = format!("the {} of {name} waits for a health gate", work(cluster));
-        let fix = fix!["it continues once the objects are healthy; to follow it" => "muster cluster describe {name}"];
+        let fix = fix!["it continues once the objects are healthy; to follow it" => "muster describe cluster {name}"];
         let problem = Problem::new(Kind::MaintenanceWaiting, &name, &what, reason, fix);
         Problem { severity: Severity::Notice.into(), ..problem }
     };
@@ -113,7 +113,7 @@ pub(crate) fn failed_patches(cluster: &Cluster) -> Vec<Problem> {
         let what = format!("the automatic patch of {name} has failed on {node_name}{others}");
         let option = if updates == OsUpdates::Security.word() { " --security" } else { "" };
         let fix = fix![
-            "to see each node's error" => "muster operation describe {operation}";
+            "to see each node's error" => "muster describe operation {operation}";
             "after correcting it" => "muster node patch --cluster {name} --pool {pool}{option}";
         ];
         Problem::new(Kind::PatchFailed, &name, &what, message, fix)
@@ -157,13 +157,13 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
     if seconds >= STALL_THRESHOLD_S {
         let what = format!("the {work} of {name} has made no progress{}", duration_suffix(seconds));
         let next = fix![
-            "resolve what it is waiting for. To list the blockers" => "muster cluster describe {name}";
+            "resolve what it is waiting for. To list the blockers" => "muster describe cluster {name}";
         ];
         return Some(Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.waits.join("; "), next));
     }
     if !maintenance.key_removal.is_empty() {
         let what = format!("an encryption key is being removed from a control plane of {name}");
-        let next = fix!["to see the progress" => "muster cluster describe {name}"];
+        let next = fix!["to see the progress" => "muster describe cluster {name}"];
         let removal = Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.key_removal, next);
         return Some(Problem { severity: Severity::Notice.into(), ..removal });
     }

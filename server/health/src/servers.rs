@@ -67,9 +67,9 @@ fn outage_problem(outage: Outage<'_>, confirmed: Option<Timestamp>) -> Problem {
             "the servers have no quorum",
             format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
             fix![
-                "find the servers that are down" => "muster server list --stale";
+                "find the servers that are down" => "muster get servers --stale";
                 "on their hosts" => "systemctl start muster";
-                "if most are lost for good, on one that is left (docs/troubleshooting/disaster-recovery.md)" => "muster storage force-new-cluster";
+                "if most are lost for good, on one that is left (docs/troubleshooting/disaster-recovery.md)" => "muster fleet storage force-new-cluster";
             ],
         ),
     };
@@ -148,7 +148,7 @@ fn expiring_ca(known: &FleetView<'_>, ca: &CertificateExpiry) -> Option<Problem>
     let reason = "the servers should have renewed it a year before its expiry";
     let fix = fix![
         "to see what blocks the renewal" => "muster events";
-        "to create a new CA" => "muster ca rotate";
+        "to create a new CA" => "muster fleet ca rotate";
     ];
     let what = format!("{} {}", ca.name, expiry(left_s));
     (left_s < CA_SOON_S && ca.name.starts_with("fleet/"))

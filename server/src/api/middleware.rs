@@ -215,7 +215,7 @@ async fn until_access_ends(server: Arc<Server>, user: Arc<Peer>) {
 /// was revoked.
 fn check_user(server: &Arc<Server>, needed: Rule, request: &Request) -> Option<Status> {
     // Check the certificate, not the Raft membership: a voter that starts without a quorum must
-    // still serve `muster server list --stale`.
+    // still serve `muster get servers --stale`.
     if !server.identity.peer().votes {
         return Some(NotAVoter.into());
     }
@@ -241,7 +241,7 @@ fn check_user(server: &Arc<Server>, needed: Rule, request: &Request) -> Option<S
         }
         Some(_) => {
             let why = format!(
-                "user {name} may not do this; an administrator of the fleet can check its role and clusters with `muster user list`"
+                "user {name} may not do this; an administrator of the fleet can check its role and clusters with `muster get users`"
             );
             Some(Status::permission_denied(why))
         }

@@ -30,7 +30,7 @@ use crate::{
 /// The error message with which this process stops when another process is running as the same
 /// server.
 const SUPERSEDED_MESSAGE: &str = "another process runs as this server with a copy of the same data, so this one is stopping. Find it with \
-     `muster server list` and keep only one: wipe the other's data directory and add it as a new server with \
+     `muster get servers` and keep only one: wipe the other's data directory and add it as a new server with \
      `muster server join`";
 
 /// The Raft log and the peer connections. No peer traffic flows before [`Group::join_peers`].

@@ -72,7 +72,7 @@ fn decide(
     match (identity, was_used, marker) {
         (Some(identity), _, _) if *identity.approval_status() == MembershipStatus::Applicant => bail!(
             "{data_dir} holds an unfinished request to join a fleet: run the same `muster server join …` again, \
-             even if the request was approved since, and run `muster serve` once it succeeds"
+             even if the request was approved since, and run `muster server run` once it succeeds"
         ),
         // The marker shows that this server ID had a log before. A marker with another ID is from
         // an earlier server on this host.

@@ -131,7 +131,7 @@ fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
 }
 
 /// Asks the other servers for the audit records that are missing from this server's log. If no
-/// server has them, the log continues with a gap, which `muster audit verify` reports.
+/// server has them, the log continues with a gap, which `muster fleet audit verify` reports.
 async fn fetch_missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
     let status = server.store.status();
     let mut silent = None;

@@ -51,7 +51,7 @@ pub(super) async fn file(
         Some((server, file?))
     });
     let Some((server, file)) = found else {
-        let why = "no OS image has this kernel or initramfs; `muster os-image list` shows names and architectures";
+        let why = "no OS image has this kernel or initramfs; `muster get os-images` shows names and architectures";
         return error_response(StatusCode::NOT_FOUND, why);
     };
     match artifacts::verified_path(server, &file.sha256).await {

@@ -25,7 +25,7 @@ pub enum ConfigError {
     },
     /// The file contains an unknown key.
     #[error("{}:{line}: unknown key {key}{}", file.display(), nearest.as_ref().map_or_else(
-        || String::from("; `muster serve --print-config` lists all keys"),
+        || String::from("; `muster server run --print-config` lists all keys"),
         |nearest| format!("; did you mean {nearest}?")))]
     UnknownKey {
         /// The path of the file.

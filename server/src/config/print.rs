@@ -161,7 +161,7 @@ fn backups(backups: &Backups) -> String {
         r#"[backups]
 # Where the leader writes backups: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=REGION.
 {destination}
-# The public key that `muster backup key FILE` prints.
+# The public key that `muster fleet backup key FILE` prints.
 {recipient}
 # Time between backups, and the number to keep. Use the same values for these 4 keys on every voter.
 interval = {interval}

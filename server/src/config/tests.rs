@@ -117,7 +117,7 @@ fn unknown_key_error_has_location_and_suggestion() {
     );
     assert_eq!(
         parse("[otel]\nendpoint = \"\"\n").unwrap_err(),
-        "server.toml:1: unknown key otel; `muster serve --print-config` lists all keys"
+        "server.toml:1: unknown key otel; `muster server run --print-config` lists all keys"
     );
 }
 

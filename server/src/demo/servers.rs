@@ -235,8 +235,8 @@ impl Servers {
     /// Starts the server `id` with the settings file `config`, and logs to the same directory.
     fn serve(&mut self, id: u64, config: &Path, ports: Ports) -> anyhow::Result<()> {
         let mut serve = self.command(muster_common::files::parent_dir(config));
-        serve.arg("serve").arg("--config").arg(config);
-        let child = ChildGuard(serve.spawn().context("failed to start `muster serve`")?);
+        serve.args(["server", "run"]).arg("--config").arg(config);
+        let child = ChildGuard(serve.spawn().context("failed to start `muster server run`")?);
         self.processes.push(Process { id, ports, child, killed: false });
         Ok(())
     }

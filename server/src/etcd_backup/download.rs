@@ -25,7 +25,7 @@ pub async fn check_restorable(server: &Server, cluster: &ClusterId, number: u64)
     let mut plaintext = Box::new(Box::pin(Plaintext::open(server, cluster, number)).await?);
     let (number, name) = (plaintext.snapshot.number, plaintext.cluster.spec.name.clone());
     let refused = |problem: String| {
-        let fix = format!("choose another snapshot from `muster cluster snapshot list {name}`");
+        let fix = format!("choose another snapshot from `muster get snapshots --cluster {name}`");
         OperationError::FailedPrecondition(format!("snapshot {number} {problem}: {fix}"))
     };
     let (preamble, _) =

@@ -36,7 +36,7 @@ impl Plaintext {
             Ok((Box::new(cluster.clone()), if number == 0 { state.newest_snapshot(cluster) } else { named }.cloned()))
         });
         let (cluster, snapshot) = found.map_err(ProposeError::Refused)?;
-        let list = format!("`muster cluster snapshot list {}`", cluster.spec.name);
+        let list = format!("`muster get snapshots --cluster {}`", cluster.spec.name);
         let snapshot =
             snapshot.ok_or_else(|| OperationError::NotFound(format!("there is no such snapshot; see {list}")))?;
         let source = Box::pin(Source::open_intact(server, &snapshot)).await.ok_or_else(|| {

@@ -43,13 +43,15 @@ impl Backups {
     /// Validates the section. An error has the key and the problem, and never quotes the value.
     pub(crate) fn check(&self, data_dir: &Path) -> Result<(), (&'static str, &'static str)> {
         if self.recipient.as_ref().is_some_and(|recipient| recipient.parse::<Recipient>().is_err()) {
-            return Err(("recipient", "must be the public key (age1…) that `muster backup key FILE` prints"));
+            return Err(("recipient", "must be the public key (age1…) that `muster fleet backup key FILE` prints"));
         }
         if self.interval.duration() < INTERVAL_MIN {
             return Err(("interval", "must be at least 1s"));
         }
         match (&self.destination, &self.recipient) {
-            (Some(_), None) => Err(("destination", "needs backups.recipient, which `muster backup key FILE` prints")),
+            (Some(_), None) => {
+                Err(("destination", "needs backups.recipient, which `muster fleet backup key FILE` prints"))
+            }
             (Some(location), _) if location.directory().is_some_and(|path| path.starts_with(data_dir)) => {
                 Err(("destination", "must not be in the data directory: the backups would be lost with the data"))
             }

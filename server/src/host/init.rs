@@ -85,7 +85,7 @@ impl Service<'_> {
             "loaded" => {}
             "not-found" => {
                 return Err(Failure::new(Exit::Invalid, format!("{UNIT} is not installed")).with_next(
-                    "install Muster's deb or rpm package, or run a server in the foreground: muster serve",
+                    "install Muster's deb or rpm package, or run a server in the foreground: muster server run",
                 ));
             }
             other => {
@@ -116,7 +116,7 @@ impl Service<'_> {
         Ok(format!(
             "{UNIT} is running, and starts at boot.{outcome}\n\n{}\n\
              Schedule backups under [backups] in the settings; the fleet holds the CA keys of all clusters. Create \
-             their key on another host:\n  muster backup key backup.key\n\nNext: {next}",
+             their key on another host:\n  muster fleet backup key backup.key\n\nNext: {next}",
             self.backup_advice()
         ))
     }
@@ -280,7 +280,7 @@ impl Service<'_> {
     fn systemctl(&self, arguments: &[&str]) -> Result<String, Failure> {
         (self.run)(&[&["systemctl"], arguments].concat(), &[]).map_err(|why| {
             Failure::new(Exit::Failed, why)
-                .with_next("check systemd: systemctl status muster. On a host without systemd, use: muster serve")
+                .with_next("check systemd: systemctl status muster. On a host without systemd, use: muster server run")
         })
     }
 }

@@ -347,7 +347,7 @@ impl WaitFormatter<'_> {
             }
             Wait::VirtualIp => {
                 format!(
-                    "waiting until all control planes have configured the virtual IP; see `muster cluster describe {name}`"
+                    "waiting until all control planes have configured the virtual IP; see `muster describe cluster {name}`"
                 )
             }
             Wait::Settings => self.through_link("checking the API servers' version, and reconciling cluster settings"),
@@ -552,7 +552,7 @@ impl WaitFormatter<'_> {
                 "--no-trial-start skips the trial start";
             ],
             Wait::Failed(at) if has_local_changes(at) => fix![
-                "to print the lines that keep the local changes" => "muster cluster describe {cluster}";
+                "to print the lines that keep the local changes" => "muster describe cluster {cluster}";
                 "--overwrite-drift discards them";
             ],
             Wait::Failed(_) if configures && self.cluster.pki.rotation.is_none() => fix![

@@ -1,4 +1,4 @@
-//! Implements `muster storage force-new-cluster`, which makes a surviving server the only member of
+//! Implements `muster fleet storage force-new-cluster`, which makes a surviving server the only member of
 //! its fleet after a permanent loss of quorum (like etcd's `--force-new-cluster`).
 //!
 //! The fleet keeps its ID, keys and certificates. The other servers are removed as by `muster
@@ -38,7 +38,7 @@ async fn force_new_cluster(survivor: &Survivor, confirmed: bool) -> anyhow::Resu
     }
     eprintln!("{}", log.read(|state| describe(state, *id, log.last_index(), &others)));
     if !confirmed {
-        let next = "make sure that the other servers are stopped and never start again, then: muster storage force-new-cluster \
+        let next = "make sure that the other servers are stopped and never start again, then: muster fleet storage force-new-cluster \
              --yes";
         return Err(Failure::new(Exit::Usage, "not confirmed; nothing was changed").with_next(next).into());
     }
@@ -68,7 +68,7 @@ fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> Strin
     text.push_str(
         "Writes that they acknowledged after that entry are lost. If this server was disconnected long before they \
          failed, tokens used since then become valid again, and machines or users revoked since then regain access. \
-         In that case, take a backup with `muster storage backup` and restore it instead: a restored fleet requires \
+         In that case, take a backup with `muster fleet storage backup` and restore it instead: a restored fleet requires \
          each machine to be approved again.\nIf two of them start again on their old disks and can't reach this \
          server, the fleet splits in two: wipe those disks first.\nMachines, users and the pin are unchanged.",
     );

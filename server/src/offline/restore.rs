@@ -1,5 +1,5 @@
-//! Implements `muster restore`, which populates an empty data directory from a backup for `muster
-//! serve` to start from.
+//! Implements `muster fleet restore`, which populates an empty data directory from a backup for `muster
+//! server run` to start from.
 
 use std::path::Path;
 

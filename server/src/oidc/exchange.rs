@@ -238,7 +238,7 @@ impl<'a> Client<'a> {
         let why = match &all.iter().filter(|it| name.is_empty() || *it == name).collect::<Vec<_>>()[..] {
             [only] => return Self::open(server, |name, _| name == *only).await,
             _ if all.is_empty() => {
-                "this fleet has no issuer for people; an administrator can add one with `muster issuer apply`"
+                "this fleet has no issuer for people; an administrator can add one with `muster fleet issuer apply`"
                     .to_owned()
             }
             _ => format!("select one of this fleet's issuers with --issuer: {}", all.join(", ")),

@@ -24,7 +24,7 @@ pub(crate) enum Rejection {
     WrongAlgorithm,
     #[error("the token is not signed by any current key of its issuer; request a new one")]
     BadSignature,
-    #[error("the token's issuer is not configured for this kind of sign-in; see `muster issuer list`")]
+    #[error("the token's issuer is not configured for this kind of sign-in; see `muster get issuers`")]
     WrongIssuer,
     #[error("the token is for another audience; request one for {0}")]
     WrongAudience(String),
@@ -36,7 +36,7 @@ pub(crate) enum Rejection {
     WrongNonce,
     #[error("the token was already used; request a new one from its issuer")]
     TokenReused,
-    #[error("no rule grants you access ({0}); ask an administrator to compare that with `muster issuer list`")]
+    #[error("no rule grants you access ({0}); ask an administrator to compare that with `muster get issuers`")]
     NoMatchingRule(String),
 }
 

@@ -158,5 +158,5 @@ fn view_with_stages(server: &Server, number: u64, since_ms: &mut u64) -> Result<
 }
 
 fn not_found(id: &str) -> Status {
-    OperationError::NotFound(format!("there is no operation {id:?}; see `muster operation list`")).into()
+    OperationError::NotFound(format!("there is no operation {id:?}; see `muster get operations`")).into()
 }

@@ -130,7 +130,7 @@ impl StartRejection {
                 format!("if this machine is the copy, {again}; if it is the original, stop muster at {address} first")
             }
             Self::VersionTooOld { .. } => {
-                "install the release that the other servers run (`muster server list`), or a later one, and start \
+                "install the release that the other servers run (`muster get servers`), or a later one, and start \
                  it again"
                     .into()
             }

@@ -25,7 +25,7 @@ use crate::{
 /// ID of a fleet's first server.
 const FOUNDER: u64 = 1;
 
-/// Returns whether `muster serve` would start here as an existing server of any fleet.
+/// Returns whether `muster server run` would start here as an existing server of any fleet.
 ///
 /// # Errors
 /// Fails if the identity file cannot be read.
@@ -156,7 +156,7 @@ impl LogSummary {
 }
 
 /// Empties the data directory. The join marker file, which is stored next to the seal key, is kept
-/// so that `muster serve` does not create a new fleet on this host.
+/// so that `muster server run` does not create a new fleet on this host.
 fn clear(data_dir: &Path) -> anyhow::Result<()> {
     let _owned = DataDirectory::open(data_dir)?;
     let context = || format!("failed to empty {}", data_dir.display());

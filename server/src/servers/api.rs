@@ -47,7 +47,7 @@ pub(crate) async fn list(server: &Server, request: Request<ListServersRequest>) 
         store.read(|state| wire::list(state, &store.status(), &seen, which, false))
     };
     if id != 0 && found.items.is_empty() {
-        let why = format!("there is no server {id}; see `muster server list`");
+        let why = format!("there is no server {id}; see `muster get servers`");
         return Err(OperationError::NotFound(why).into());
     }
     Ok(Response::new(found))
@@ -65,7 +65,7 @@ pub(crate) async fn approve(server: &Server, request: Request<ApproveServerReque
     let (request, ApproveServerRequest { request_id: _, server: id, key_fingerprint }) =
         read_mutation(server, request)?;
     if key_fingerprint.is_empty() {
-        let problem = "is required: check the fingerprint in `muster server list -o wide` against the server's console, then \
+        let problem = "is required: check the fingerprint in `muster get servers -o wide` against the server's console, then \
              send it";
         return Err(OperationError::invalid("key_fingerprint", problem).into());
     }

@@ -66,7 +66,7 @@ pub fn check_remaining(state: &State, status: &Status, leaving: u64) -> Result<(
     }
     Err(OperationError::FailedPrecondition(format!(
         "without server {leaving} only {} of {} voters would be reachable, and quorum needs {}: first bring the \
-         others back, or remove those that are permanently lost (`muster server list`); --force overrides this \
+         others back, or remove those that are permanently lost (`muster get servers`); --force overrides this \
          check",
         margin.answering,
         remaining.len(),

@@ -22,7 +22,7 @@ pub fn is_done(status: &Status, from: Option<u64>, to: Option<u64>) -> bool {
 pub fn choose(state: &State, seen: &Status, to: Option<u64>) -> Result<u64, OperationError> {
     let found = to.or_else(|| best(seen, |id| is_staying(state, id)));
     found.ok_or_else(|| {
-        let why = "no other voter is reachable and up to date; see `muster server list`";
+        let why = "no other voter is reachable and up to date; see `muster get servers`";
         OperationError::FailedPrecondition(why.into())
     })
 }

@@ -168,7 +168,7 @@ fn approval_status(
 fn approved(record: Option<&ServerRecord>) -> (ServerState, String) {
     let message = match record {
         Some(record) if record.generation == 0 => {
-            "it has not started yet: run `muster serve` on its machine after `muster server join` has finished \
+            "it has not started yet: run `muster server run` on its machine after `muster server join` has finished \
              there; if that was interrupted, run it again first"
         }
         _ => "the leader is adding it to the Raft group",

@@ -50,9 +50,9 @@ fn render(grant: Grant) -> WireGrant {
         Grant::JoinLine(id) => row("join-line", &id, &format!("muster token revoke {id}")),
         Grant::Server(id) => row("server", &id, &format!("check who owns the host: muster describe server {id}")),
         Grant::Backups(count) => {
-            row("backups", &count, "backups contain all keys: run muster ca rotate and replace the clusters' CAs")
+            row("backups", &count, "backups contain all keys: run muster fleet ca rotate and replace the clusters' CAs")
         }
-        Grant::Tokens(count) => row("tokens", &count, "review muster token list"),
+        Grant::Tokens(count) => row("tokens", &count, "review muster get tokens"),
         Grant::ClusterKeys(name) => {
             row("cluster-keys", &name, &format!("muster cluster rotate-ca {name} --compromised"))
         }
@@ -62,7 +62,7 @@ fn render(grant: Grant) -> WireGrant {
 
 const fn fix(kind: SettingKind) -> &'static str {
     match kind {
-        SettingKind::Issuer => "muster issuer delete",
+        SettingKind::Issuer => "muster fleet issuer delete",
         SettingKind::IssuerRule => "apply the issuer's file without it",
         SettingKind::SshKey
         | SettingKind::TrustedCa
@@ -75,7 +75,7 @@ const fn fix(kind: SettingKind) -> &'static str {
         SettingKind::Configuration => "compare it with your own cluster file: muster cluster diff",
         SettingKind::Addon => "apply the cluster file with your own copy; replace its Secrets",
         SettingKind::Artifact => "upload your own copy with --replace, or delete it",
-        SettingKind::ClientSecret => "replace the secret: muster issuer apply --client-secret-file",
+        SettingKind::ClientSecret => "replace the secret: muster fleet issuer apply --client-secret-file",
         SettingKind::Password => "replace the password, and apply the cluster file",
         SettingKind::BmcPassword => "replace the passwords: muster node bmc bind",
         SettingKind::Kubeconfig => "replace the credentials: muster cluster credentials",

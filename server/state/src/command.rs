@@ -228,7 +228,7 @@ impl TypedCommand for Command {
 
 /// Expands a command's answer to the question whether it lets a user create access that outlasts the user.
 ///
-/// - `Grants`: it does, and implements [`GrantsAccess`], so `user revoke` and `ca finish` list the result.
+/// - `Grants`: it does, and implements [`GrantsAccess`], so `user revoke` and `fleet ca finish` list the result.
 /// - `GrantsUnlisted`: it does, but only the audit log shows the result. It admits a machine, hands a
 ///   credential to one that is already entitled, or runs code of the user's choice.
 /// - `NoGrant`: it does not.

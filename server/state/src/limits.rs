@@ -102,7 +102,7 @@ pub const REPLIES_MAX: usize = 10_000;
 pub const REPLY_KEPT_MS: u64 = 3600 * 1000;
 /// The maximum number of phase transitions kept per node.
 pub const TIMELINE_MAX: usize = 128;
-/// The number of finished jobs kept per node, for `muster job list`.
+/// The number of finished jobs kept per node, for `muster get jobs`.
 pub const ENDED_JOBS_KEPT: usize = 16;
 /// The number of ended operations that a cluster retains of its users, and also of Muster itself.
 pub const OPERATIONS_KEPT: usize = 64;

@@ -241,7 +241,7 @@ pub enum Refusal {
     /// The command needs a state version that is not active yet.
     #[error(
         "this requires state version {needed}, but the fleet uses version {in_force} until the upgrade of its \
-         servers is finished: see `muster server list`"
+         servers is finished: see `muster get servers`"
     )]
     NotYet {
         /// The state version that the command needs.
@@ -259,7 +259,7 @@ pub enum Refusal {
     /// The server's binary is too old to support the fleet's active state version.
     #[error(
         "the fleet's state has version {in_force}, but this server's binary supports at most {knows}: install the \
-         release that the other servers run (`muster server list`), or a later one"
+         release that the other servers run (`muster get servers`), or a later one"
     )]
     VersionTooOld {
         /// The newest state version that the server supports.

@@ -52,7 +52,7 @@ pub fn needed(command: &Command) -> Version {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the fleet's state has version {0}, but this binary supports at most {newest}: install the release that the \
-     other servers run (`muster server list`), or a later one",
+     other servers run (`muster get servers`), or a later one",
     newest = newest()
 )]
 pub struct UnsupportedVersion(Version);

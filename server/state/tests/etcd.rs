@@ -375,7 +375,7 @@ fn reinstalled_machine_cannot_join_etcd_until_its_old_member_is_removed() {
     }
     let seen = world.node(&old);
     assert_eq!(seen.phase, Phase::WaitingForEtcdLock);
-    assert!(seen.message.to_string().contains("`muster etcd remove c1 c`"), "{}", seen.message);
+    assert!(seen.message.to_string().contains("`muster cluster etcd remove c1 c`"), "{}", seen.message);
     assert_eq!(refusal_code(world.apply(grant(&old))), "WrongPhase");
     world.done(remove("c"));
     assert_eq!(refusal_code(world.apply(grant(&old))), "WrongPhase", "it is still there");

@@ -142,7 +142,7 @@ fn forget(node: &NodeId) -> RemoveNode {
 #[test]
 fn machine_gets_its_os_then_reboots_then_gets_its_software() {
     let (mut world, node) = with_worker(&Install { software: Some(SoftwareSource::Bundle), ..os() });
-    world.assert_install_fails(&node, "muster os-image upload debian");
+    world.assert_install_fails(&node, "muster fleet os-image upload debian");
     world.done(add(os_image("debian")));
     let OsInstall { image, wipe, .. } = world.os_install(&node);
     assert_eq!((image.name.as_str(), wipe.len()), (DISK_IMAGE, 0));
@@ -151,7 +151,7 @@ fn machine_gets_its_os_then_reboots_then_gets_its_software() {
     assert!(world.node(&node).message.to_string().contains("reboot"));
 
     world.boot(&node, on_disk(9), "from-disk");
-    world.assert_install_fails(&node, "muster bundle create v1.36.2 --arch x86_64");
+    world.assert_install_fails(&node, "muster fleet bundle create v1.36.2 --arch x86_64");
     world.done(add(bundle(VERSION)));
     let target = world.install_target(&node);
     assert_eq!((target.version.as_str(), target.software), (VERSION, Some(SoftwareSource::Bundle)));

@@ -141,7 +141,7 @@ fn finishing_ca_rotation_drops_certificates_of_old_ca() {
     assert!(stale.to_string().contains("changed concurrently"), "{stale}");
     world.done(rotate(2));
     issue(&mut world, &ahead, 12);
-    assert!(world.apply(rotate(3)).unwrap_err().to_string().contains("muster ca finish"));
+    assert!(world.apply(rotate(3)).unwrap_err().to_string().contains("muster fleet ca finish"));
     assert_eq!(world.state.nodes_on_previous_ca().map(|node| &node.id).collect::<Vec<_>>(), [&behind]);
     for _ in 0..2 {
         world.done(FinishCaRotation {});

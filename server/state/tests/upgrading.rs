@@ -70,6 +70,6 @@ fn old_server_binary_is_rejected_once_a_new_state_version_is_active() {
     world.done(server_token("s4"));
     assert_eq!(world.apply(request_server(4, Some("s4"))), Err(too_old));
     let read = State::from_snapshot(&world.state.to_snapshot().unwrap()).unwrap_err().to_string();
-    assert!(read.contains(&format!("version {}", next())) && read.contains("muster server list"), "{read}");
+    assert!(read.contains(&format!("version {}", next())) && read.contains("muster get servers"), "{read}");
     assert!(world.state.version.check().is_err(), "an old server that applied the entry must stop");
 }

@@ -50,7 +50,7 @@ record_probes() {
   record "highest rate of the leader's link, Mbit/s" \
     "$(awk 'NR > 1 { print 8 * ($4 - sent) / ($2 - time) } { sent = $4; time = $2 }' "$WORK/probes" | sort -g | tail -n 1)"
 }
-is_replicated() { muster bundle list -o json | jq -e '.items[0] | (.servers | length) >= .desiredServers'; }
+is_replicated() { muster get bundles -o json | jq -e '.items[0] | (.servers | length) >= .desiredServers'; }
 term() { local host; for host in "${HOSTS[@]}"; do metric "$host" muster_raft_term; done | sort -n | tail -n 1; }
 
 cat >"$WORK/given.yaml" <<END
@@ -81,7 +81,7 @@ remote_muster get clusters >/dev/null || die "the probe cannot reach the servers
 bundle=${RESULTS:-$WORK}/$LABEL.tar
 [ -e "$bundle" ] || IMAGES=$K8S_LAB/compressed create_bundle "${KUBERNETES#v}" "$bundle" -f "$WORK/cluster.yaml"
 ln "$bundle" "$WORK/bundle.tar" 2>/dev/null || cp "$bundle" "$WORK/bundle.tar"
-muster bundle upload "$WORK/bundle.tar" >/dev/null
+muster fleet bundle upload "$WORK/bundle.tar" >/dev/null
 retry 300 is_replicated
 sync --file-system "$WORK"
 for host in "${HOSTS[@]}" "${NODES[@]}"; do

@@ -10,8 +10,8 @@ stop() { kill -KILL "${PID[$1]}" || true; wait "${PID[$1]}" || true; unset "PID[
 
 # Runs a command with the context of the server $CALLED.
 muster() { MUSTER_CONFIG=$RUN/s$CALLED/context.toml "$BIN/muster" "$@"; }
-serve() { start "s$1" env MUSTER_CONFIG="$RUN/s$1/context.toml" "$BIN/muster" serve --config "$RUN/s$1/server.toml"; } # ID
-leader() { muster server list -o json | jq -er '.items[] | select(.state == "Leader") | .id'; }
+serve() { start "s$1" env MUSTER_CONFIG="$RUN/s$1/context.toml" "$BIN/muster" server run --config "$RUN/s$1/server.toml"; } # ID
+leader() { muster get servers -o json | jq -er '.items[] | select(.state == "Leader") | .id'; }
 start_fleet() { # SERVERS: 1 or 3
   local id pin
   for id in $(seq "$1"); do

@@ -43,7 +43,7 @@ place_dns() {
 
 # Prints the jobs, the events and the command's output since a Unix time, ordered by their offset from it.
 timeline() { # SINCE
-  { muster job list -o json; muster events -o json; } | jq -r --argjson since "$1" '
+  { muster get jobs -o json; muster events -o json; } | jq -r --argjson since "$1" '
     def offset: (.[:19] + "Z" | fromdate) + ("0" + (capture("(?<fraction>\\.[0-9]+)").fraction // "") | tonumber) - $since;
     (.items // [.])[] |
     if .reason then [(.at | offset), "", .nodeName // "", .message]

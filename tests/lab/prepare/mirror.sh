@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Sourced by prepare.sh. Builds a mirror of the files that `muster bundle create` downloads, with upstream's paths and checksum formats.
+# Sourced by prepare.sh. Builds a mirror of the files that `muster fleet bundle create` downloads, with upstream's paths and checksum formats.
 
 # Creates the directory of a GitHub release, and prints it.
 release() { mkdir -p "$1/releases/download/v$2" && echo "$1/releases/download/v$2"; } # PROJECT VERSION

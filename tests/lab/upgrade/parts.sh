@@ -10,7 +10,7 @@ pod_of() { kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].metadata.name}';
 pods_on() { count . kubectl get pods --field-selector "spec.nodeName=$1" -o name; }
 boot_id() { node exec "$1" cat /proc/sys/kernel/random/boot_id; }
 has_rebooted() { local now; now=$(boot_id "$1") && [ "$now" != "$2" ] && echo yes; } # NODE BOOT-ID
-last_patch() { muster operation list -o json | jq -r "[.items[] | select(.type == \"patch\")] | max_by(.id[3:] | tonumber) | $1"; } # JQ-FILTER
+last_patch() { muster get operations -o json | jq -r "[.items[] | select(.type == \"patch\")] | max_by(.id[3:] | tonumber) | $1"; } # JQ-FILTER
 
 patches() { # NODE
   node exec "$1" sh -s <<'M'

@@ -61,5 +61,5 @@ verify_settings() {
   check_eventually 30 "all kubelets run with their patch" "$all" count '^77$' kubectl get nodes --no-headers -o custom-columns=P:.status.capacity.pods
   check "each API server has its patch, once" "$(count event-ttl on_planes cat /etc/kubernetes/manifests/kube-apiserver.yaml)" ${#PLANES[@]}
   check_eventually 60 "admin.conf has both authorities" 2 authorities
-  check "a snapshot was taken" "$(count '^etcd snapshot: .* by n' muster cluster describe lab)" 1
+  check "a snapshot was taken" "$(count '^etcd snapshot: .* by n' muster describe cluster lab)" 1
 }

@@ -25,13 +25,13 @@ impl Server {
         created["token"].as_str().map(str::to_owned).context("no token was printed")
     }
 
-    /// Runs a `muster storage` subcommand on this server's data directory.
+    /// Runs a `muster fleet storage` subcommand on this server's data directory.
     ///
     /// # Errors
     /// Fails if the CLI cannot be started.
     pub fn storage(&self, args: &[&str]) -> Result<Output> {
         let settings = self.home().join("server.toml").display().to_string();
-        self.muster(&[&["storage"], args, &["--config", &settings]].concat())
+        self.muster(&[&["fleet", "storage"], args, &["--config", &settings]].concat())
     }
 
     /// Repeats `command` until its standard output contains all of `texts`, whatever its exit code.

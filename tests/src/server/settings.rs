@@ -64,7 +64,7 @@ pub struct ServerSettings {
     pub traces: String,
     /// The binary to run.
     pub program: Program,
-    /// Additional environment variables of `muster serve`.
+    /// Additional environment variables of `muster server run`.
     pub environment: Vec<(&'static str, &'static str)>,
 }
 

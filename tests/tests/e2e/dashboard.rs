@@ -428,7 +428,7 @@ async fn user_upgrades_the_demo_cluster_and_retries_a_failed_node() -> Result<()
     browser.run("arguments[0](document.getElementById('start').action += '&now=true')").await?;
     browser.press("#start button").await?;
     wait_for_text(&browser, LONG_TIMEOUT, &["The plan has changed"]).await?;
-    ensure!(!host.done(&["operation", "list"])?.contains("upgrade"), "an upgrade started without a review");
+    ensure!(!host.done(&["get", "operations"])?.contains("upgrade"), "an upgrade started without a review");
     browser.press("#start button").await?;
     check_page(&browser, &["Upgrade of demo", "Stopped", "control-planes", "kubelets", "worker-2"]).await?;
     check_stated_once(&browser, "no space left on device").await?;

@@ -153,7 +153,7 @@ fn report(bench: &Bench, stream: &Attached) -> Result<()> {
     let finding = Finding { check: "c".into(), ..Finding::default() };
     let report = Preflight { kernel: "largest".into(), findings: vec![finding; 4_000], ..Preflight::default() };
     bench.runtime.block_on(stream.send(Message::Preflight(report.into())))?;
-    eventually("the report is stored", LONG_TIMEOUT, || match bench.command("node describe w0 -o json") {
+    eventually("the report is stored", LONG_TIMEOUT, || match bench.command("describe node w0 -o json") {
         Ok(described) if described.contains("largest") => Ok(()),
         other => Err(format!("{other:?}")),
     })
@@ -163,8 +163,8 @@ fn artifacts(bench: &Bench, node: &Certified) -> Result<()> {
     let content = |name: &str| if name == "images.tar" { vec![7; FILE_BYTES] } else { name.into() };
     let bundle = write_bundle(bench.server().home(), content)?;
     bench.measure("upload and replicate a bundle", || {
-        bench.command(&format!("bundle upload {bundle}"))?;
-        eventually("both servers have it", LONG_TIMEOUT, || match bench.command("bundle list") {
+        bench.command(&format!("fleet bundle upload {bundle}"))?;
+        eventually("both servers have it", LONG_TIMEOUT, || match bench.command("get bundles") {
             Ok(listed) if listed.contains(" 2/2 ") => Ok(()),
             other => Err(format!("{other:?}")),
         })
@@ -240,7 +240,7 @@ fn snapshots_and_backups(bench: &Bench) -> Result<()> {
             agent.join().unwrap()
         })?;
         eventually("both servers have it", LONG_TIMEOUT, || {
-            match server.json(&["cluster", "snapshot", "list", "prod"]) {
+            match server.json(&["get", "snapshots", "--cluster", "prod"]) {
                 Ok(listed) if listed["items"][0]["servers"] == json!(["1", "2"]) => Ok(()),
                 other => Err(format!("{other:?}")),
             }
@@ -282,7 +282,7 @@ fn no_accepted_request_adds_more_than_32_mib_to_a_server() -> Result<()> {
     artifacts(&bench, &workers[1].0)?;
     fill_audit_log(&bench)?;
     snapshots_and_backups(&bench)?;
-    bench.measure_commands(&["audit export", "server snapshot"])?;
+    bench.measure_commands(&["fleet audit export", "server snapshot"])?;
     let exceeded = bench.exceeded.take();
     ensure!(exceeded.is_empty(), "above {LIMIT_MIB} MiB: {exceeded:#?}");
     Ok(())

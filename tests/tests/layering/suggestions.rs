@@ -1,10 +1,15 @@
-//! Checks that the CLI accepts every `muster` command that a message, a help text or a comment suggests.
+//! Checks that the CLI accepts every `muster` command that a message, a help text or a comment suggests,
+//! and that the manual, the scripts and the tests name only commands that exist.
+
+use std::fs;
+use std::sync::LazyLock;
 
 use clap::{
-    CommandFactory as _,
+    CommandFactory as _, ValueEnum as _,
     error::{ContextKind, ContextValue, ErrorKind},
 };
-use muster_cli::args::Cli;
+use muster_cli::args::{Cli, Kind, parse};
+use muster_tests::repository::{SourceFile, all, root};
 use regex::Regex;
 
 use super::{assert_none, production_sources};
@@ -86,4 +91,112 @@ fn deleted_commands_unknown_flags_and_missing_arguments_are_found() {
         credentials {name}`", "`muster node reboot {name}`")"#;
     let is_refused = |suggestion: &Suggestion| refusal(&mut Cli::command(), suggestion).is_some();
     assert_eq!(Vec::from_iter(suggestions_in(source).iter().map(is_refused)), [true, false, true, true, false]);
+}
+
+/// Matches `muster` and the lower-case words after it. The first group is what precedes it.
+static MENTION: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"(?m)(`|\$\(|-[ncu] |^|[ "'(]|bin/|BIN/|\\n)muster(?:-on-disk)?"?((?: [a-z][a-z-]*)+)"#).unwrap()
+});
+
+/// Matches the leading literals of a call with which a test runs `muster`.
+static CALL: LazyLock<Regex> = LazyLock::new(|| {
+    let methods = "done|run_ok|muster|muster_with|muster_json|json|wait_for_output";
+    Regex::new(&format!(r#"\.(?:{methods})\((?:&\[\s*)?((?:"[a-z][a-z-]*"[,\s]*)+)"#)).unwrap()
+});
+
+/// Checks whether `words` begin with a command, or with a part of its name, and whether a kind after `get` exists.
+fn names_a_command(cli: &clap::Command, words: &[&str]) -> bool {
+    if let ["get", kind, ..] = words {
+        return Kind::from_str(kind, false).is_ok();
+    }
+    let mut command = cli;
+    for word in words {
+        match command.find_subcommand(word) {
+            Some(below) => command = below,
+            None => return !command.has_subcommands() || command.get_positionals().next().is_some(),
+        }
+    }
+    true
+}
+
+/// Checks whether `line` is one of the phrases after `muster` that only resemble a command.
+fn is_no_path(line: &str) -> bool {
+    line.starts_with("fleet root") || ["node appr", "on each server", "release"].contains(&line)
+}
+
+/// Returns the commands in `text` that do not exist.
+fn unknown_commands(cli: &clap::Command, text: &str) -> Vec<String> {
+    let joined = text.split(" \\\n").map(str::trim_start).collect::<Vec<_>>().join(" ");
+    let mut unknown = Vec::new();
+    for found in MENTION.captures_iter(&joined) {
+        let (before, line) = (&found[1], found[2].trim());
+        let words: Vec<&str> = line.split(' ').collect();
+        // After an option, `muster` is a namespace, a container or a user.
+        if before.starts_with('-') || is_no_path(line) || names_a_command(cli, &words) {
+            continue;
+        }
+        // In a sentence, only a word that the CLI knows or has a hint for is meant as a command.
+        let has_hint = || parse(["muster", words[0]]).is_err_and(|error| error.to_string().contains("no command"));
+        if ["`", "$("].contains(&before) || cli.find_subcommand(words[0]).is_some() || has_hint() {
+            unknown.push(line.to_owned());
+        }
+    }
+    unknown
+}
+
+/// Returns the commands that do not exist among those that a test runs with a list of arguments.
+fn unknown_calls(cli: &clap::Command, source: &str) -> Vec<String> {
+    let mut unknown = Vec::new();
+    for found in CALL.captures_iter(source) {
+        let words: Vec<&str> = found[1].split('"').skip(1).step_by(2).collect();
+        if !names_a_command(cli, &words) {
+            unknown.push(words.join(" "));
+        }
+    }
+    unknown
+}
+
+/// Returns the files that users read or run and that [`all`] omits. Decision records may name former commands.
+fn manual_and_examples() -> Vec<SourceFile> {
+    let root = root();
+    let starts = ["README.md", "CONTRIBUTING.md", "ARCHITECTURE.md", "SECURITY.md", "docs", "examples", ".github"];
+    let (mut paths, mut files) = (Vec::from(starts.map(|name| root.join(name))), Vec::new());
+    while let Some(path) = paths.pop() {
+        if path.is_file() {
+            let text = fs::read_to_string(&path).unwrap_or_default();
+            files.push(SourceFile { path: path.strip_prefix(&root).unwrap().display().to_string(), text });
+        } else if path.is_dir() && !path.ends_with("decisions") {
+            paths.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+        }
+    }
+    files
+}
+
+#[test]
+fn manual_scripts_and_tests_name_only_commands_that_exist() {
+    let (cli, mut offenders) = (Cli::command(), Vec::new());
+    // The first two test unknown commands, and the third has `muster pin:` in a file format.
+    let exempt = ["args/hints.rs", "layering/suggestions.rs", "secrets/src/backup/key.rs"];
+    let mut files = [all(), manual_and_examples()].concat();
+    files.retain(|file| !exempt.iter().any(|end| file.path.ends_with(end)));
+    for file in &files {
+        let mut unknown = if file.text.contains("muster") { unknown_commands(&cli, &file.text) } else { Vec::new() };
+        if file.path.starts_with("tests/") {
+            unknown.extend(unknown_calls(&cli, &file.text));
+        }
+        offenders.extend(unknown.iter().map(|line| format!("{}: muster {line}", file.path)));
+    }
+    assert!(files.iter().any(|file| file.path == "README.md"), "the rule is blind");
+    assert_none("commands that do not exist", offenders);
+}
+
+#[test]
+fn unknown_commands_are_found_in_prose_scripts_and_calls() {
+    let text = r#"Run `muster frobnicate`, or `muster fleet backup verify`. The user muster and its group.
+        retry 30 muster etcd remove lab; muster cluster \
+            list; "$BIN/muster" serve --config x; kubectl -n muster get pods; muster get pods
+        fleet.run_ok(&["job", "list", "-o"])?; fleet.run_ok(&["get", "jobs"])?"#;
+    let expected = ["frobnicate", "etcd remove lab", "cluster list", "serve", "get pods"];
+    assert_eq!(unknown_calls(&Cli::command(), text), ["job list"]);
+    assert_eq!(unknown_commands(&Cli::command(), text), expected);
 }

@@ -1,4 +1,4 @@
-//! Tests `muster agent upgrade` with real binaries, which minisign signs with throwaway keys.
+//! Tests `muster fleet agent upgrade` with real binaries, which minisign signs with throwaway keys.
 
 use std::env::consts::ARCH;
 use std::fs;
@@ -96,13 +96,14 @@ impl Site {
     }
 
     fn start(&self) -> Result<String> {
-        let operation = self.fleet.json(&["agent", "upgrade", &self.path("release"), "--yes", "--no-wait"])?;
+        let operation = self.fleet.json(&["fleet", "agent", "upgrade", &self.path("release"), "--yes", "--no-wait"])?;
         Ok(operation["id"].as_str().context("no ID")?.to_owned())
     }
 
     /// Checks that the upgrade exits with `code`, and prints all of `expected`.
     fn upgrade(&self, code: i32, expected: &[&str]) -> Result<()> {
-        let ran = self.fleet.muster(&["agent", "upgrade", &self.path("release"), "--yes", "--timeout", "3m"])?;
+        let ran =
+            self.fleet.muster(&["fleet", "agent", "upgrade", &self.path("release"), "--yes", "--timeout", "3m"])?;
         ensure!(ran.code == code && expected.iter().all(|text| ran.stderr.contains(text)), "{expected:?}: {ran:?}");
         Ok(())
     }
@@ -182,7 +183,7 @@ fn agent_that_does_not_connect_is_reverted_without_a_server_and_stops_the_rollou
     site.machines[1].wait_log(LONG_TIMEOUT, &["did not connect within", "0.0.2 runs again"])?;
     site.fleet.servers[0].start()?;
     site.fleet.servers[0].wait_ready()?;
-    site.fleet.wait_for_output(&["operation", "describe", &id], &["did not connect within"])?;
+    site.fleet.wait_for_output(&["describe", "operation", &id], &["did not connect within"])?;
     site.check_stops("did not connect within")?;
     site.fleet.run_ok(&["node", "restart-kubelet", "w1"]).map(drop)
 }

@@ -31,7 +31,7 @@ fn stored(server: &Server, name: &str) -> PathBuf {
 fn wait_for_copies(fleet: &Fleet) -> Result<()> {
     let expected = content("images.tar");
     eventually("every server has the bundle", MEDIUM_TIMEOUT, || {
-        let listed = fleet.run_ok(&["bundle", "list"]).map_err(|error| format!("{error:#}"))?;
+        let listed = fleet.run_ok(&["get", "bundles"]).map_err(|error| format!("{error:#}"))?;
         let has_file = |server: &Server| fs::read(stored(server, "images.tar")).is_ok_and(|found| found == expected);
         let is_done = listed.contains(&format!(" {0}/{0} ", fleet.servers.len())) && fleet.servers.iter().all(has_file);
         if is_done { Ok(()) } else { Err(listed) }
@@ -64,12 +64,12 @@ fn check_refusals(server: &Server, bundle: &str) -> Result<()> {
         [(&flipped[..], "images.tar does not match"), (&whole[..whole.len() / 2], "images.tar has")]
     {
         fs::write(&damaged, bytes)?;
-        assert_refused(server, &["bundle", "upload", &damaged], expected)?;
+        assert_refused(server, &["fleet", "bundle", "upload", &damaged], expected)?;
     }
     let config = server.home().join("ann.toml").display().to_string();
     server.done(&["user", "add", "ann", "--role=approver", "--to-file", &config])?;
-    assert_refused(server, &["bundle", "upload", bundle, "--config", &config], "may not do this")?;
-    ensure!(server.json(&["bundle", "list", "--config", &config])?["items"] == json!([]));
+    assert_refused(server, &["fleet", "bundle", "upload", bundle, "--config", &config], "may not do this")?;
+    ensure!(server.json(&["get", "bundles", "--config", &config])?["items"] == json!([]));
     ensure!(!server.data_dir().join("artifacts").exists(), "a refused upload wrote a file");
     Ok(())
 }
@@ -81,7 +81,7 @@ fn bundle_is_verified_resumed_replicated_repaired_and_deleted() -> Result<()> {
     let first = &fleet.servers[0];
     check_refusals(first, &bundle)?;
     let url = format!("https://{}:9445", first.address());
-    let upload = ["bundle", "upload", &bundle, "--server", &url];
+    let upload = ["fleet", "bundle", "upload", &bundle, "--server", &url];
 
     runtime.block_on(async {
         let client =
@@ -93,7 +93,7 @@ fn bundle_is_verified_resumed_replicated_repaired_and_deleted() -> Result<()> {
     let uploaded = first.muster(&upload)?;
     ensure!(uploaded.code == 0 && uploaded.stderr.contains("images.tar: resuming at 1.00 KiB"), "{uploaded:?}");
     ensure!(first.done(&upload)?.contains("unchanged"));
-    ensure!(first.done(&["audit", "list"])?.matches("bundle v1.36.2 (x86_64)").count() == 1);
+    ensure!(first.done(&["fleet", "audit", "list"])?.matches("bundle v1.36.2 (x86_64)").count() == 1);
     let late = fleet.add_learner(&ServerSettings::default())?;
     fleet.promote(late)?;
     wait_for_copies(&fleet)?;
@@ -119,7 +119,7 @@ fn bundle_is_verified_resumed_replicated_repaired_and_deleted() -> Result<()> {
     let refused = fetch(0, 0).err().context("a locked node downloaded a file")?;
     ensure!(format!("{refused:#}").contains("not locked"), "{refused:#}");
 
-    fleet.run_ok(&["bundle", "delete", "v1.36.2", "--yes"])?;
+    fleet.run_ok(&["fleet", "bundle", "delete", "v1.36.2", "--yes"])?;
     eventually("the files are deleted", MEDIUM_TIMEOUT, || {
         let files = fleet.servers.iter().flat_map(|server| fs::read_dir(server.data_dir().join("artifacts")).unwrap());
         files.into_iter().next().map_or(Ok(()), |left| Err(format!("{left:?}")))
@@ -136,7 +136,7 @@ fn bandwidth_limit_applies_to_agents_and_to_network_boot() -> Result<()> {
     for name in ["vmlinuz", "initrd.img", "disk.raw.zst"] {
         fs::write(directory.path().join(name), &images)?;
     }
-    server.done(&["os-image", "upload", "debian", directory.path().to_str().unwrap(), "--arch=x86_64"])?;
+    server.done(&["fleet", "os-image", "upload", "debian", directory.path().to_str().unwrap(), "--arch=x86_64"])?;
     ClusterFile::new("prod")
         .pool("cp", "control-plane", "bound", &["cp1"])
         .pool("w", "worker", "token", &[])
@@ -160,7 +160,7 @@ fn os_image_is_served_for_network_boot_and_uploading_it_again_restores_lost_file
     {
         fs::write(directory.path().join(name), bytes)?;
     }
-    let upload = ["os-image", "upload", "debian", directory.path().to_str().unwrap()];
+    let upload = ["fleet", "os-image", "upload", "debian", directory.path().to_str().unwrap()];
     assert_refused(&server, &[&upload[..], &["--arch=arm64"]].concat(), "is a kernel for x86_64")?;
     ensure!(server.json(&upload)?["items"][0]["servers"] == json!(["1"]));
     assert_eq!(server.http("/boot/images/debian/i386/vmlinuz")?, (200, kernel));
@@ -170,9 +170,9 @@ fn os_image_is_served_for_network_boot_and_uploading_it_again_restores_lost_file
 
     fs::write(stored(&server, "initrd.img"), "damaged")?;
     let (status, text) = server.http("/boot/images/debian/x86_64/initrd.img")?;
-    ensure!(status == 503 && text.contains("upload it again with `muster os-image upload`"), "{status}: {text}");
+    ensure!(status == 503 && text.contains("upload it again with `muster fleet os-image upload`"), "{status}: {text}");
     eventually("the list shows the loss", MEDIUM_TIMEOUT, || {
-        let listed = server.muster(&["os-image", "list"]).map_err(|error| format!("{error:#}"))?;
+        let listed = server.muster(&["get", "os-images"]).map_err(|error| format!("{error:#}"))?;
         if listed.stdout.contains(" 0/1 ") && listed.stderr.contains("again") {
             Ok(())
         } else {

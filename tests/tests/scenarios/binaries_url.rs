@@ -142,6 +142,6 @@ fn upgrade_does_not_start_without_verified_checksums() -> Result<()> {
     // Exit code 1 means that the protocol is disabled, so no connection was tried.
     fs::write(site.file("1.37.0", "kubelet.sha256.location"), "http://127.0.0.1:1/kubelet.sha256")?;
     fails(&site.template, "curl: (1)")?;
-    ensure!(!fleet.run_ok(&["operation", "list"])?.contains("upgrade"));
+    ensure!(!fleet.run_ok(&["get", "operations"])?.contains("upgrade"));
     Ok(())
 }

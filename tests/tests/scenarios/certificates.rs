@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// Returns the completed renewal jobs, oldest first.
 fn renewals(server: &Server) -> Result<Vec<Value>> {
-    let listed: Value = serde_json::from_str(&server.done(&["job", "list", "-o", "json"])?)?;
+    let listed: Value = serde_json::from_str(&server.done(&["get", "jobs", "-o", "json"])?)?;
     let jobs = listed["items"].as_array().into_iter().flatten();
     Ok(jobs.filter(|job| job["kind"] == "renew-certificates" && job["state"] == "Done").cloned().collect())
 }
@@ -23,7 +23,7 @@ fn control_planes_renew_their_certificates_one_at_a_time() -> Result<()> {
     server.done(&["wait", "cluster/prod", "--for", "control-planes=2"])?;
     server.wait_for_output(&["describe", "node", "cp1"], &["Certificate:", "etcd/peer.crt"])?;
     server.wait_for_output(
-        &["cluster", "describe", "prod"],
+        &["describe", "cluster", "prod"],
         &["Certificates of control planes", "apiserver.crt", "due 2"],
     )?;
 
@@ -81,7 +81,7 @@ fn ca_rotation_stops_between_passes_and_can_be_undone() -> Result<()> {
     let other = server.muster(&["cluster", "rotate-ca", "prod", "--yes", "--keys", "etcd"])?;
     ensure!(other.code != 0 && other.stderr.contains("has other keys"), "{other:?}");
     // The standby key must follow a new data key.
-    server.done(&["seal", "rotate"])?;
+    server.done(&["fleet", "seal", "rotate"])?;
     rotate(&["--until", "reissue"])?;
     ensure!(pins()? != before);
     rotate(&["--undo"])?;

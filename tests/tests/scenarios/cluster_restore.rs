@@ -37,7 +37,7 @@ fn healthy_cluster_is_restored_only_from_an_explicit_and_intact_snapshot() -> Re
     let machines = formed(&server)?;
     let file = fs::read_dir(server.data_dir().join("etcd-snapshots"))?.next().context("no snapshot")??.path();
     ensure!(refusal(&server, &[])?.contains("etcd has quorum"));
-    let kept = server.json(&["cluster", "snapshot", "list", "prod"])?;
+    let kept = server.json(&["get", "snapshots", "--cluster", "prod"])?;
     ensure!(
         kept.pointer("/items/0").is_some() && kept.pointer("/items/1").is_none(),
         "a refusal takes no snapshot: {kept}"

@@ -55,12 +55,12 @@ fn new_server_prints_the_next_steps_for_a_first_time_user() -> Result<()> {
     let refused = server.muster(&["node", "deny", serial, "--yes"])?;
     ensure!(refused.code == 4 && refused.stderr.contains("only claims it"), "{refused:?}");
 
-    assert_eq!(bash_completions(&server, "muster cluster describe pr")?, "prod");
+    assert_eq!(bash_completions(&server, "muster describe cluster pr")?, "prod");
     assert_eq!(bash_completions(&server, &format!("muster node approve {}", &id[..2]))?, id);
     assert_eq!(bash_completions(&server, "muster node appr")?, "approve");
     server.pause()?;
     let started_at = Instant::now();
-    assert_eq!(bash_completions(&server, "muster cluster describe pr")?, "");
+    assert_eq!(bash_completions(&server, "muster describe cluster pr")?, "");
     ensure!(
         started_at.elapsed() < Duration::from_secs(1) + SLACK,
         "an unresponsive server blocks shell completion: {:?}",
@@ -87,14 +87,14 @@ fn server_startup_failure_prints_cause_and_fix() -> Result<()> {
         &settings,
         format!("[server]\nlisten = \"127.0.0.1\"\ndata_dir = \"/sys/muster\"\n[server.ports]\n{ports}\n"),
     )?;
-    let output = host.muster(&["serve", "--config", &settings.to_string_lossy()])?;
+    let output = host.muster(&["server", "run", "--config", &settings.to_string_lossy()])?;
     ensure!(output.code == 1 && output.stderr.contains("cannot create /sys/muster-seal"), "{output:?}");
     ensure!(output.stderr.contains("Next: run it as root"), "{output:?}");
-    for command in [&["serve"][..], &["storage", "force-new-cluster"], &["status"]] {
+    for command in [&["server", "run"][..], &["fleet", "storage", "force-new-cluster"], &["status"]] {
         let output = host.muster(&[command, &["--config", "/no/such.toml"]].concat())?;
         ensure!(output.code == 3 && output.stderr.contains("/no/such.toml"), "{command:?}: {output:?}");
     }
-    ensure!(host.muster(&["serve", "--timeout", "1s"])?.code == 2);
+    ensure!(host.muster(&["server", "run", "--timeout", "1s"])?.code == 2);
     let scoped = host.muster(&["user", "add", "team", "--role=admin", "--to=team", "--cluster=dev"])?;
     ensure!(scoped.code == 2 && scoped.stderr.contains("--cluster"), "{scoped:?}");
     Ok(())
@@ -116,7 +116,7 @@ fn timeout_flag_limits_total_command_duration() -> Result<()> {
         ensure!(output.code == 7 && output.stderr.contains("timed out after 2s"), "{stream}: {output:?}");
     }
     // The command blocks on stdin, which never gets input.
-    let terminal = Terminal::of(&fleet.servers[0], &["pin", "-", "--timeout", "1s"])?;
+    let terminal = Terminal::of(&fleet.servers[0], &["cluster", "ca-pin", "-", "--timeout", "1s"])?;
     terminal.reads(MEDIUM_TIMEOUT, "timed out after 1s")?;
 
     fleet.servers[0].kill()?;

@@ -67,10 +67,10 @@ async fn compromising_a_learner_gives_an_attacker_no_secrets_or_admin_access() -
     // Root on the learner's host has the learner's certificate and any local user credentials.
     let attempts: [&[&str]; 5] = [
         &["token", "create", "--cluster", "prod", "--pool", "worker"],
-        &["join-command", "--cluster", "prod"],
+        &["node", "join-command", "--cluster", "prod"],
         &["node", "remove", "cp-1", "--yes"],
-        &["user", "list"],
-        &["seal", "status"],
+        &["get", "users"],
+        &["fleet", "seal", "status"],
     ];
     let learner = tokio::task::block_in_place(|| -> Result<_> {
         for attempt in attempts {
@@ -127,14 +127,16 @@ fn compromised_voter_cannot_control_machines_or_other_servers_after_it_is_remove
     fleet.run_ok(&["server", "remove", "3", "--yes", "--reason", "it was broken into"])?;
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;
     ensure!(refused.code != 0 && refused.stderr.contains("it was revoked"), "{refused:?}");
-    fleet.run_ok(&["ca", "rotate"])?;
-    let listed = fleet.muster(&["ca", "finish"])?.stdout;
+    fleet.run_ok(&["fleet", "ca", "rotate"])?;
+    let listed = fleet.muster(&["fleet", "ca", "finish"])?.stdout;
     ensure!(listed.lines().any(|row| row.contains("user/planted") && row.contains("server-3")), "{listed}");
     let revoked = fleet.run_ok(&["user", "revoke", "server-3", "--with-grants", "--yes"])?;
     ensure!(revoked.contains("user/planted revoked"), "{revoked}");
-    eventually("all clients follow the rotation", LONG_TIMEOUT, || match fleet.muster(&["ca", "finish", "--yes"]) {
-        Ok(done) if done.code == 0 => Ok(()),
-        other => Err(format!("{other:?}")),
+    eventually("all clients follow the rotation", LONG_TIMEOUT, || {
+        match fleet.muster(&["fleet", "ca", "finish", "--yes"]) {
+            Ok(done) if done.code == 0 => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
     })?;
     let now = fleet.endpoint()?;
     ensure!(now.pin != before.pin);

@@ -57,12 +57,12 @@ fn dns_failure_keeps_blocking_drains_after_a_leader_failover() -> Result<()> {
     wait_for_metric(&fleet, "false")?;
     fleet.run_ok(&["node", "drain", "w1", "--no-wait"])?;
     let held_back = ["w1 waits until the cluster is healthy: DNSReady is False"];
-    fleet.wait_for_output(&["cluster", "describe", "prod"], &held_back)?;
+    fleet.wait_for_output(&["describe", "cluster", "prod"], &held_back)?;
 
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     fleet.leader_other_than(leader)?;
-    fleet.wait_for_output(&["cluster", "describe", "prod"], &held_back)?;
+    fleet.wait_for_output(&["describe", "cluster", "prod"], &held_back)?;
     ensure!(condition(&fleet, DNS)? == failed, "the failover has changed {failed}");
 
     machines[0].set_fault("")?;

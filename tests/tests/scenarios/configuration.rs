@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::maintenance::form_cluster;
 
 const WAIT: [&str; 6] = ["wait", "cluster/prod", "--for", "ready", "--timeout", "2m"];
-const DESCRIBE: [&str; 3] = ["cluster", "describe", "prod"];
+const DESCRIBE: [&str; 3] = ["describe", "cluster", "prod"];
 const AUDIT_FLAG: &str =
     "  kubeadm: { cluster: { apiServer: { extraArgs: [{ name: audit-log-maxage, value: '7' }] } } }\n";
 
@@ -37,7 +37,7 @@ pub(crate) fn apply_ok(fleet: &Fleet, text: &str, options: &[&str]) -> Result<St
 
 /// Returns the sorted names of the nodes that were given a job of this kind, once per job.
 pub(crate) fn nodes_with_job(fleet: &Fleet, kind: &str) -> Result<Vec<String>> {
-    let jobs = fleet.json(&["job", "list"])?;
+    let jobs = fleet.json(&["get", "jobs"])?;
     let of_kind = jobs["items"].as_array().into_iter().flatten().filter(|job| job["kind"] == kind);
     let mut names: Vec<String> = of_kind.filter_map(|job| job["nodeName"].as_str().map(str::to_owned)).collect();
     names.sort();
@@ -115,7 +115,7 @@ fn waiting_for_a_ready_cluster_fails_if_its_rollout_is_stopped_or_cancelled() ->
     let file = file + AUDIT_FLAG;
     fleet.run_ok(&["cluster", "pause"])?;
     apply_ok(&fleet, &file, &["--yes"])?;
-    let operations = fleet.json(&["operation", "list"])?;
+    let operations = fleet.json(&["get", "operations"])?;
     let open = operations["items"].as_array().into_iter().flatten().find(|it| it["done"] != true);
     fleet.run_ok(&["operation", "cancel", open.and_then(|it| it["id"].as_str()).unwrap_or_default(), "--yes"])?;
     fleet.run_ok(&["cluster", "resume"])?;
@@ -144,7 +144,7 @@ fn new_endpoint_takes_effect_after_its_rollout_and_the_former_one_stays_until_it
     apply_ok(&fleet, &file, &["--yes"])?;
     assert_eq!(fleet.muster(&WAIT)?.code, 1);
     ensure!(nodes_with_job(&fleet, "update-kubeconfigs")?.is_empty());
-    let join = ["join-command", "--cluster", "prod"];
+    let join = ["node", "join-command", "--cluster", "prod"];
     ensure!(fleet.run_ok(&join)?.contains(&old));
 
     machines[1].set_fault("")?;
@@ -202,9 +202,9 @@ fn managed_file_content_never_leaks_into_cli_output_or_logs_or_the_data_director
         &DESCRIBE[..],
         &["get", "clusters", "-o", "yaml"],
         &["get", "nodes", "-o", "yaml"],
-        &["job", "list", "-o", "yaml"],
+        &["get", "jobs", "-o", "yaml"],
         &["events"],
-        &["audit", "export"],
+        &["fleet", "audit", "export"],
     ] {
         printed += &fleet.run_ok(command)?;
     }

@@ -45,7 +45,7 @@ fn conversion_stops_at_a_failed_member_and_continues_after_a_cancellation() -> R
 
     fleet.run_ok(&["cluster", "pause", "prod"])?;
     fleet.run_ok(&["node", "retry", failed])?;
-    let operations = fleet.json(&["operation", "list"])?;
+    let operations = fleet.json(&["get", "operations"])?;
     let conversion = operations["items"].as_array().into_iter().flatten().find(|it| it["type"] == "conversion");
     fleet.run_ok(&["operation", "cancel", conversion.and_then(|it| it["id"].as_str()).unwrap_or_default(), "--yes"])?;
     let refused =

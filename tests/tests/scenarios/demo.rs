@@ -60,7 +60,7 @@ fn demo_on_an_existing_fleet_removes_its_cluster_and_nodes_afterwards() -> Resul
     assert_ready(&output, 5);
     assert!(output.stderr.contains("All machines restart."), "{output:?}");
     assert_eq!(fleet.json(&["get", "nodes"])?["items"].as_array().map(Vec::len), Some(0));
-    assert_eq!(fleet.json(&["cluster", "list"])?["items"].as_array().map(Vec::len), Some(0));
+    assert_eq!(fleet.json(&["get", "clusters"])?["items"].as_array().map(Vec::len), Some(0));
     Ok(())
 }
 

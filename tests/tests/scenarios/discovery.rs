@@ -41,7 +41,7 @@ fn client_can_verify_the_https_discovery_endpoint_with_only_the_root_ca() -> Res
     let (code, body) = fetch(&server, &root, &name)?;
     assert!(code == 200 && body.starts_with("apiVersion: v1\nclusters:\n"), "{code} {body}");
     assert!(fetch(&server, &root, "join.example.org").is_err(), "a name that is not its own");
-    let early = server.muster(&["join-command", "--cluster", "prod", "--discovery", "https"])?;
+    let early = server.muster(&["node", "join-command", "--cluster", "prod", "--discovery", "https"])?;
     assert!(early.code != 0 && early.stderr.contains("no control plane yet"), "{}", early.stderr);
     // After a restart, the fleet-issued certificate also contains the load balancer's name.
     server.stop()?;

@@ -1,4 +1,4 @@
-//! Tests the troubleshooting commands `muster doctor` and `muster support`.
+//! Tests the troubleshooting commands `muster doctor` and `muster fleet support`.
 
 use std::fs;
 use std::net::TcpListener;
@@ -103,7 +103,7 @@ fn support(fleet: &Fleet) -> Result<PathBuf> {
     let (path, directory) = (home.join("bundle.tar.gz"), home.join("bundle"));
     let (file, log) = (path.display().to_string(), fleet.servers[0].log_file().display().to_string());
     let settings = fleet.servers[0].settings_file().display().to_string();
-    let args = ["support", &file, "--settings", &settings, "--log-file", &log];
+    let args = ["fleet", "support", &file, "--settings", &settings, "--log-file", &log];
     let printed = fleet.run_ok(&args)?;
     assert_eq!(fs::metadata(&path)?.permissions().mode() & 0o777, 0o600);
     let again = fleet.muster(&args)?;

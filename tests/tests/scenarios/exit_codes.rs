@@ -39,7 +39,7 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
     let settings = server.home().join("server.toml").display().to_string();
     let stranger = foreign_context(&server, &other)?;
     ends(&server, 0, &["status"], "")?;
-    ends(&server, 1, &["serve", "--config", &settings], "can't be bound")?;
+    ends(&server, 1, &["server", "run", "--config", &settings], "can't be bound")?;
     ends(&server, 2, &["status", "--no-such-option"], "--no-such-option")?;
     ends(&server, 3, &["cluster", "create", "prod", "--endpoint", "nowhere", "--kubernetes", "v1.36.2"], "endpoint")?;
     ends(&server, 4, &["describe", "node", "nobody"], "no node")?;

@@ -184,7 +184,10 @@ impl MonitoredFleet {
         let killed = Instant::now();
         self.fleet.servers[(leader + 1) % 3].kill()?;
         self.expect_on_page_within("no quorum: changes are refused", killed, CLOSED_DETECTION_LIMIT)?;
-        self.reads(["the servers have no quorum", "nothing can be changed", "muster storage force-new-cluster"], 5)?;
+        self.reads(
+            ["the servers have no quorum", "nothing can be changed", "muster fleet storage force-new-cluster"],
+            5,
+        )?;
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 2) % 3].kill()?;

@@ -67,7 +67,7 @@ fn dashboard_session_has_the_permissions_of_its_user_until_it_is_revoked() -> Re
     ensure!(done.body.contains("One machine was approved."), "{done:?}");
     let refused = mobile.submit("/token", &[("pool", "prod/worker"), ("uses", "1")])?;
     ensure!(refused.body.contains("user ann may not do this"), "{refused:?}");
-    let audit = server.done(&["audit", "export"])?;
+    let audit = server.done(&["fleet", "audit", "export"])?;
     ensure!(audit.lines().any(|line| line.contains("ApproveNode") && line.contains("/user/ann")), "{audit}");
 
     let (mut other, _, code) = server.link(&ca, &server.user_config())?;

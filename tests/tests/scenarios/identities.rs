@@ -282,7 +282,7 @@ async fn node_cannot_report_join_steps_for_another_node() -> Result<()> {
     // The report is acknowledged, because a retry would have the same result, but it has no effect.
     stream.report(report(1)).await?;
     let initialised = || -> Result<bool> {
-        let list = server.json(&["cluster", "list"])?;
+        let list = server.json(&["get", "clusters"])?;
         Ok(list["items"][0]["initialised"].as_bool().unwrap_or_default())
     };
     assert!(!initialised()?, "a worker's report initialised the cluster");

@@ -48,7 +48,7 @@ fn worker_runs_its_queued_job_after_reconnecting() -> Result<()> {
     let name = server.done(&["node", "inspect", "w1", "-o", "name", "--config", &ann])?;
     let job = name.trim().strip_prefix("job/").context("no name of a job")?;
     worker.paste(&lines[1].line, "")?;
-    wait_for_line(&server, &["job", "list", "w1", "--config", &bob], &[job, "inspect", "Done"])?;
+    wait_for_line(&server, &["get", "jobs", "--node", "w1", "--config", &bob], &[job, "inspect", "Done"])?;
     assert_eq!(worker.simulated_steps(), ["1 join", "1 ready", &format!("1 {job}")]);
 
     let labelled = file.text().replace("role: worker", "role: worker\n      labels: { rack: r7 }");
@@ -81,14 +81,20 @@ async fn only_an_administrator_can_release_a_lock_held_by_a_disconnected_machine
     wait_for_line(&server, &["get", "locks"], &["init", "cp1"])?;
     let mut second = server.machine("cp2")?;
     second.paste(&lines[1].line, "")?;
-    let refused = server.muster(&["lock", "release", "init", "--yes"])?;
+    let refused = server.muster(&["node", "release-lock", "init", "--yes"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("cp1 is connected"), "{refused:?}");
     drop(stream);
-    let refused =
-        server.muster(&["lock", "release", "init", "--yes", "--config", &add_user(&server, "ann", "approver")?])?;
+    let refused = server.muster(&[
+        "node",
+        "release-lock",
+        "init",
+        "--yes",
+        "--config",
+        &add_user(&server, "ann", "approver")?,
+    ])?;
     ensure!(refused.code != 0 && refused.stderr.contains("may not do this"), "{refused:?}");
     eventually("the lock is freed", MEDIUM_TIMEOUT, || {
-        server.done(&["lock", "release", "init", "--yes"]).map_err(|error| format!("{error:#}"))
+        server.done(&["node", "release-lock", "init", "--yes"]).map_err(|error| format!("{error:#}"))
     })?;
     wait_for_line(&server, &["get", "nodes"], &["cp2", "Ready"])
 }

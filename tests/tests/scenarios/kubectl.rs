@@ -55,9 +55,9 @@ fn addons_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
     wait_for_description(&server, "cni: Ready")?;
     wait_for_description(&server, "10.244.0.0/16")?;
 
-    server.done(&["seal", "rotate"])?;
+    server.done(&["fleet", "seal", "rotate"])?;
     eventually("the old data key is retired", MEDIUM_TIMEOUT, || {
-        let seal = server.json(&["seal", "status"]).map_err(|error| format!("{error:#}"))?;
+        let seal = server.json(&["fleet", "seal", "status"]).map_err(|error| format!("{error:#}"))?;
         if seal["dataKeys"].as_array().is_some_and(|keys| keys.len() == 1) { Ok(()) } else { Err(seal.to_string()) }
     })?;
     let path = server.home().join("prod.yaml").display().to_string();
@@ -79,7 +79,7 @@ fn addons_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
     wait_for_description(&server, "cni: Ready")?;
     assert_ne!(applied_since()?, first);
 
-    for command in [&["get", "clusters", "-o", "yaml"][..], &describe, &["events"], &["audit", "export"]] {
+    for command in [&["get", "clusters", "-o", "yaml"][..], &describe, &["events"], &["fleet", "audit", "export"]] {
         printed += &server.done(command)?;
     }
     ensure!(printed.contains("SetAddons") && !(printed + &server.log()).contains(CANARY));
@@ -154,7 +154,7 @@ fn user_gets_a_kubectl_certificate_for_their_role_until_their_access_is_revoked(
         calls.into_iter().map(|call| call.join().map_err(|_| anyhow!("a panic"))?).collect::<Result<Vec<_>>>()
     })?;
     ensure!(all.iter().all(|one| *one == all[0] && *one != first));
-    let audit = server.done(&["audit", "export"])?;
+    let audit = server.done(&["fleet", "audit", "export"])?;
     assert_eq!(audit.lines().filter(|line| line.contains("user/ann") && line.contains("(Approver, ")).count(), 2);
 
     let revoked = server.done(&["user", "revoke", "ann", "--yes"])?;

@@ -27,7 +27,7 @@ fn has_row(table: &str, words: &[&str]) -> Result<()> {
 }
 
 fn sign_in(server: &Server, provider: &OidcProvider, subject: &str) -> Result<Output> {
-    let (endpoint, issuers) = (server.endpoint()?, server.json(&["issuer", "list"])?);
+    let (endpoint, issuers) = (server.endpoint()?, server.json(&["get", "issuers"])?);
     let token = provider.token(&json!({ "aud": issuers["items"][0]["audience"], "sub": subject }))?;
     server.muster_with(
         &["login", &endpoint.server, "--ca", &endpoint.pin, "--token-file=-", &config(server, subject)],
@@ -59,7 +59,7 @@ fn plant_access(server: &Server, provider: &OidcProvider) -> Result<String> {
     let mut rules: Vec<Value> = (0..64).map(filler).collect();
     rules.push(json!({ "claims": { "sub": "planted" }, "role": "admin", "fleet": true }));
     let issuer = provider.issuer_file("ci", json!({ "rules": rules }));
-    succeeds(&server.muster_with(&["issuer", "apply", "-f", "-", &config(server, "leaver")], &issuer)?)?;
+    succeeds(&server.muster_with(&["fleet", "issuer", "apply", "-f", "-", &config(server, "leaver")], &issuer)?)?;
 
     // The host settings come from a sign-in through that issuer.
     succeeds(&sign_in(server, provider, "planted")?)?;
@@ -79,7 +79,7 @@ fn revoked_administrator_cannot_return_through_an_issuer_and_their_settings_are_
     let server = Server::bootstrap()?;
     let provider = OidcProvider::start(server.home())?;
     let issuer = plant_access(&server, &provider)?;
-    let audit = server.done(&["audit", "export"])?;
+    let audit = server.done(&["fleet", "audit", "export"])?;
     has_row(&audit, &["user/leaver", "GrantAccess", "Admin for sub=planted"])?;
     has_row(&audit, &["user/leaver", "GrantAccess", "issuer ci at https://", "CA file sha256:"])?;
     has_row(&audit, &["user/oidc.", "GrantAccess", SSH_FINGERPRINT, "planted-key"])?;
@@ -94,23 +94,23 @@ fn revoked_administrator_cannot_return_through_an_issuer_and_their_settings_are_
     for setting in [SSH_FINGERPRINT, "trusted-ca/ca.pem", "password/robot at z.example.org"] {
         has_row(&revoked, &[setting, "in cluster prod", "subject \"planted\" of issuer ci"])?;
     }
-    has_row(&server.done(&["issuer", "list"])?, &["sub=planted", "admin (disabled)"])?;
-    ensure!(server.muster(&["user", "list", &config(&server, "planted")])?.stderr.contains("has ended"));
+    has_row(&server.done(&["get", "issuers"])?, &["sub=planted", "admin (disabled)"])?;
+    ensure!(server.muster(&["get", "users", &config(&server, "planted")])?.stderr.contains("has ended"));
 
-    server.done(&["ca", "rotate"])?;
-    let unconfirmed = server.muster(&["ca", "finish"])?;
+    server.done(&["fleet", "ca", "rotate"])?;
+    let unconfirmed = server.muster(&["fleet", "ca", "finish"])?;
     ensure!(unconfirmed.code == 2, "{unconfirmed:?}");
     for row in [SSH_FINGERPRINT, "user/server-1", "password/robot", "muster cluster rotate-ca prod --compromised"] {
         has_row(&unconfirmed.stdout, &[row])?;
     }
     eventually("the rotation is finished", LONG_TIMEOUT, || {
-        server.done(&["ca", "finish", "--yes"]).map_err(|it| it.to_string())
+        server.done(&["fleet", "ca", "finish", "--yes"]).map_err(|it| it.to_string())
     })?;
     fs::remove_dir_all(server.home().join("planted"))?;
     let refused = sign_in(&server, &provider, "planted")?;
     ensure!(refused.code != 0 && refused.stderr.contains("no rule grants you access"), "{refused:?}");
 
-    succeeds(&server.muster_with(&["issuer", "apply", "-f", "-"], &issuer)?)?;
+    succeeds(&server.muster_with(&["fleet", "issuer", "apply", "-f", "-"], &issuer)?)?;
     succeeds(&sign_in(&server, &provider, "planted")?)?;
     let remaining = server.done(&["user", "revoke", "leaver", "--yes"])?;
     ensure!(!remaining.contains("issuer/ci"), "whoever enables an issuer is its only author: {remaining}");

@@ -51,7 +51,7 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
     machines[1].kill()?;
     machines[1].set_fault("Blocks=w1")?;
     fleet.run_ok(&["node", "retry", "cp2"])?;
-    fleet.wait_for_output(&["cluster", "describe", "prod"], &["waiting for cp2: its agent is not connected"])?;
+    fleet.wait_for_output(&["describe", "cluster", "prod"], &["waiting for cp2: its agent is not connected"])?;
     machines[1].run_with_saved_config()?;
 
     fleet.wait_for_output(
@@ -65,10 +65,10 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
     for node in items(&fleet, &["get", "nodes"])? {
         ensure!(node["preflight"]["kubeletVersion"] == TO && node["attempt"] == 1, "{node}");
     }
-    fleet.wait_for_output(&["cluster", "describe", "prod"], &["v1.36.2 to v1.37.0, done"])?;
+    fleet.wait_for_output(&["describe", "cluster", "prod"], &["v1.36.2 to v1.37.0, done"])?;
     fleet.wait_for_output(&["get", "clusters"], &[TO])?;
 
-    let jobs = items(&fleet, &["job", "list"])?;
+    let jobs = items(&fleet, &["get", "jobs"])?;
     let exclusive: Vec<&Value> = jobs.iter().filter(|job| job["lock"] == "control-plane").collect();
     let time = |job: &Value, field: &str| {
         serde_json::from_value(job[field].clone()).map(|at: muster_proto::Timestamp| (at.seconds, at.nanos))
@@ -78,7 +78,7 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
         ensure!(time(pair[0], "finished")? <= time(pair[1], "created")?, "{pair:?}");
     }
     // The snapshot that follows a rollout may or may not have been taken yet.
-    let snapshots = items(&fleet, &["cluster", "snapshot", "list", "prod"])?;
+    let snapshots = items(&fleet, &["get", "snapshots", "--cluster", "prod"])?;
     ensure!(snapshots.iter().filter(|it| it["kubernetesVersion"] != TO).count() == 1, "{snapshots:?}");
     Ok(())
 }
@@ -101,7 +101,7 @@ fn refused_upgrade_lists_every_problem_that_blocks_it() -> Result<()> {
     ensure!(fleet.run_ok(&["node", "drain", "w1"])?.contains("w1 drained"));
     fleet.run_ok(&["node", "reboot", "w2", "--yes", "--no-wait"])?;
     fleet.wait_for_output(
-        &["cluster", "describe", "prod"],
+        &["describe", "cluster", "prod"],
         &["pool w has 1 down, and maxUnavailable is 1; w1 is drained"],
     )?;
     fleet.run_ok(&["cluster", "pause"])?;
@@ -113,7 +113,7 @@ fn refused_upgrade_lists_every_problem_that_blocks_it() -> Result<()> {
     let output = fleet.muster(&["node", "reboot", "--pool", "cp"])?;
     ensure!(output.code == 2 && output.stderr.contains("Reboot cp1? With fewer than three"), "{output:?}");
     ensure!(fleet.run_ok(&["node", "reboot", "--pool", "cp", "--yes"])?.contains("cp1 rebooted"));
-    fleet.wait_for_output(&["audit", "list"], &["MaintainNodes", "drain w1", "maintenance pause"]).map(drop)
+    fleet.wait_for_output(&["fleet", "audit", "list"], &["MaintainNodes", "drain w1", "maintenance pause"]).map(drop)
 }
 
 #[test]

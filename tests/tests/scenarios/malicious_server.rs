@@ -40,7 +40,7 @@ fn check_malicious_server_is_skipped(fleet: &Fleet, malicious: &CompromisedServe
         &["get", "nodes"],
         &["user", "renew"],
         &["doctor"],
-        &["support", &archive],
+        &["fleet", "support", &archive],
     ];
     for command in commands {
         let output = fleet.muster(&[command, &[&servers]].concat())?;

@@ -99,7 +99,7 @@ fn agent_cli_reference_is_current() -> Result<()> {
 
 #[test]
 fn server_settings_reference_is_current() -> Result<()> {
-    let defaults = output(&binaries()?.muster, &["serve", "--config", "/dev/null", "--print-config"])?;
+    let defaults = output(&binaries()?.muster, &["server", "run", "--config", "/dev/null", "--print-config"])?;
     let advertise = defaults.lines().find(|line| line.starts_with("# advertise = ")).context("no advertise key")?;
     let defaults = defaults.replace(advertise, "# advertise = …   (not set; default: this host's address)");
     check_generated("reference/server-settings.md", &format!("```toml\n{defaults}\n```"))
@@ -270,7 +270,8 @@ fn example_cluster_files_and_inventory_are_accepted() -> Result<()> {
 #[test]
 fn example_server_settings_are_accepted() -> Result<()> {
     let file = root().join("examples/settings/server.toml");
-    let effective = output(&binaries()?.muster, &["serve", "--config", &file.to_string_lossy(), "--print-config"])?;
+    let effective =
+        output(&binaries()?.muster, &["server", "run", "--config", &file.to_string_lossy(), "--print-config"])?;
     ensure!(effective.contains("advertise = \"muster1.example.org\""), "{effective}");
     Ok(())
 }

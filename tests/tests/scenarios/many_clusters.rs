@@ -90,7 +90,7 @@ fn of_clusters(server: &Server, pointer: &str) -> Result<Vec<Value>> {
 
 /// Returns the `CLUSTER TYPE` of each operation that a user has requested, sorted.
 fn operations(server: &Server) -> Result<Vec<String>> {
-    let list = server.json(&["operation", "list"])?;
+    let list = server.json(&["get", "operations"])?;
     let requested = items(&list).iter().filter(|it| !text(&it["requester"]).is_empty());
     let mut all: Vec<String> = requested.map(|it| format!("{} {}", text(&it["cluster"]), text(&it["type"]))).collect();
     all.sort();
@@ -210,7 +210,7 @@ fn cluster_administrator_can_neither_change_labels_nor_select_other_clusters() -
     ensure!(applied.code == 0 && applied.stdout.contains("cluster/prod-a configured"), "{applied:?}");
     assert_eq!(of_clusters(&server, "/spec/labels/env")?, ["prod", "prod", "staging"]);
 
-    assert_eq!(as_team("cluster list -l env -o name", "")?.stdout, "cluster/prod-a\n");
+    assert_eq!(as_team("get clusters -l env -o name", "")?.stdout, "cluster/prod-a\n");
     for command in ["status", "cluster pause --yes"] {
         let hidden = as_team(&format!("{command} -l env=staging"), "")?;
         ensure!(hidden.code == 4 && hidden.stderr.contains("no cluster matches the selector"), "{hidden:?}");
@@ -234,7 +234,7 @@ fn selector_changes_only_the_matching_clusters_and_reports_each_outcome() -> Res
         let empty = run(&server, &format!("{change} -l env=test --yes"))?;
         ensure!(empty.code == 4 && empty.stderr.contains("no cluster matches the selector \"env=test\""), "{empty:?}");
     }
-    for list in ["get clusters", "cluster list", "cluster snapshot list", "status"] {
+    for list in ["get clusters", "get snapshots", "status"] {
         let empty = run(&server, &format!("{list} -l env=test"))?;
         ensure!(empty.code == 4 && empty.stderr.contains("no cluster matches the selector"), "{empty:?}");
     }
@@ -282,7 +282,7 @@ fn lists_and_problems_name_the_cluster() -> Result<()> {
 
     server.done(&["node", "inspect", "w1", "--cluster", "prod-b"])?;
     server.done(&["cluster", "snapshot", "take", "prod-b"])?;
-    for list in ["get nodes", "events", "job list", "cluster snapshot list -l env"] {
+    for list in ["get nodes", "events", "get jobs", "get snapshots -l env"] {
         let table = run(&server, list)?.stdout;
         ensure!(table.starts_with("CLUSTER ") && table.contains("\nprod-b "), "{list}: {table}");
     }

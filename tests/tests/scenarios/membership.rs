@@ -57,7 +57,7 @@ fn removed_leader_leaves_fleet_and_its_id_is_not_reused() -> Result<()> {
 /// Lists the servers by querying only server `number`, and checks that this server answered.
 fn list_servers_via(fleet: &Fleet, number: usize) -> Result<Vec<Value>> {
     let url = format!("https://{}:9445", fleet.servers[number].address());
-    let list = fleet.json(&["server", "list", "--server", &url])?;
+    let list = fleet.json(&["get", "servers", "--server", &url])?;
     anyhow::ensure!(text(&list, "answeredBy") == fleet.id(number).to_string(), "another server answered: {list}");
     Ok(list["items"].as_array().cloned().unwrap_or_default())
 }
@@ -105,10 +105,10 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     for number in [1, 2] {
         fleet.servers[number].kill()?;
     }
-    let listed = fleet.muster(&["server", "list"])?;
+    let listed = fleet.muster(&["get", "servers"])?;
     assert_eq!(listed.code, 5, "{listed:?}");
-    assert!(listed.stderr.contains("muster server list --stale"), "{listed:?}");
-    let stale = fleet.muster(&["server", "list", "--stale"])?;
+    assert!(listed.stderr.contains("muster get servers --stale"), "{listed:?}");
+    let stale = fleet.muster(&["get", "servers", "--stale"])?;
     assert_eq!(stale.code, 0, "{stale:?}");
     assert!(stale.stderr.contains("stale: local state of server 1"), "{stale:?}");
     assert_eq!(stale.stdout.lines().count(), 4, "{stale:?}");
@@ -131,7 +131,7 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     fleet.servers[0].kill()?;
     fleet.servers[0].start()?;
     eventually("the server list from a restarted server", MEDIUM_TIMEOUT, || {
-        match fleet.muster(&["server", "list", "--stale"]) {
+        match fleet.muster(&["get", "servers", "--stale"]) {
             Ok(stale) if stale.code == 0 && stale.stdout.lines().count() == 4 => Ok(()),
             other => Err(format!("{other:?}")),
         }

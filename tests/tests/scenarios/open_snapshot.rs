@@ -108,7 +108,7 @@ fn open_snapshot_is_read_only_through_every_server_and_closes_on_ctrl_c() -> Res
         opened.signal(Signal::INT)?;
         assert_eq!(opened.check_ended("the snapshot is closed")?, 0);
     }
-    assert_eq!(first.done(&["audit", "list"])?.matches("copy of etcd snapshot 1 of cluster prod").count(), 3);
+    assert_eq!(first.done(&["fleet", "audit", "list"])?.matches("copy of etcd snapshot 1 of cluster prod").count(), 3);
     Ok(())
 }
 
@@ -143,11 +143,11 @@ fn open_snapshot_ends_when_its_command_is_killed_for_another_job_and_after_an_ho
     ensure!(server.muster_with(&["cluster", "apply", "-f", "-"], &off)?.code == 0);
 
     Opened::start(server, "killed.log", "")?.signal(Signal::KILL)?;
-    let operations = server.json(&["operation", "list"])?;
+    let operations = server.json(&["get", "operations"])?;
     let own = operations["items"].as_array().and_then(|all| all.iter().find(|it| it["type"] == "snapshot-open"));
     let id = own.and_then(|it| it["id"].as_str()).context("no operation")?;
     server.done(&["operation", "wait", id, "--timeout", "3m"])?;
-    ensure!(server.done(&["operation", "describe", id])?.contains("its client has gone"));
+    ensure!(server.done(&["describe", "operation", id])?.contains("its client has gone"));
 
     let mut opened = Opened::start(server, "preempted.log", "")?;
     server.done(&["node", "inspect", "cp1"])?;

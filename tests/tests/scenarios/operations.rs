@@ -38,7 +38,7 @@ fn operations_are_listed_cancelled_retried_and_followed_across_a_leader_change()
     machines[0].report_fault(&fleet.servers[0], "Blocks=w1")?;
     let drain = start(&fleet, &["node", "drain", "w1"])?;
     ensure!(start(&fleet, &["node", "drain", "w1"])? == drain, "a repeated request returns the running operation");
-    fleet.wait_for_output(&["operation", "describe", &drain], &["draining", "db-0 may not be evicted now"])?;
+    fleet.wait_for_output(&["describe", "operation", &drain], &["draining", "db-0 may not be evicted now"])?;
     ensure!(fleet.muster(&["operation", "cancel", &drain])?.code == 2);
     fleet.run_ok(&["operation", "cancel", &drain, "--yes"])?;
     let cancelled = fleet.muster(&["operation", "wait", &drain])?;
@@ -52,16 +52,16 @@ fn operations_are_listed_cancelled_retried_and_followed_across_a_leader_change()
     let held = fleet.muster(&["operation", "wait", &queued, "--timeout", "1m"])?;
     ensure!(held.code == 1 && held.stderr.contains("muster node retry w1"), "{held:?}");
     fleet.run_ok(&["operation", "cancel", &queued, "--yes"])?;
-    fleet.wait_for_output(&["operation", "list"], &["Cancelled", "Stopped"])?;
+    fleet.wait_for_output(&["get", "operations"], &["Cancelled", "Stopped"])?;
     machines[0].report_fault(&fleet.servers[0], "")?;
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     fleet.leader_other_than(leader)?;
     fleet.run_ok(&["operation", "retry", &reboot])?;
     ensure!(fleet.run_ok(&["operation", "wait", &reboot, "--timeout", "2m"])?.contains("node/w1 rebooted"));
-    let done = fleet.json(&["operation", "describe", &reboot])?;
+    let done = fleet.json(&["describe", "operation", &reboot])?;
     ensure!(done["outcome"] == "Succeeded" && done["requester"] != "", "{done}");
-    ensure!(fleet.muster(&["operation", "describe", "op-99"])?.code == 4);
+    ensure!(fleet.muster(&["describe", "operation", "op-99"])?.code == 4);
     Ok(())
 }
 
@@ -72,9 +72,9 @@ fn kubelets_restart_on_request_and_wait_during_a_pause() -> Result<()> {
     let _machines = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
     fleet.run_ok(&["cluster", "pause"])?;
     let restart = start(&fleet, &["node", "restart-kubelet", "cp1", "w1"])?;
-    fleet.wait_for_output(&["operation", "describe", &restart], &["w1: the cluster is paused"])?;
+    fleet.wait_for_output(&["describe", "operation", &restart], &["w1: the cluster is paused"])?;
     fleet.run_ok(&["cluster", "resume"])?;
     fleet.run_ok(&["operation", "wait", &restart, "--timeout", "2m"])?;
-    ensure!(fleet.run_ok(&["job", "list"])?.matches("restart-kubelet").count() == 2);
+    ensure!(fleet.run_ok(&["get", "jobs"])?.matches("restart-kubelet").count() == 2);
     Ok(())
 }

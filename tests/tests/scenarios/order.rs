@@ -130,7 +130,7 @@ fn production_follows_staging_after_its_failure_and_a_leader_change() -> Result<
     site.watch_production(soak / 2)?;
     // The time does not count without the agent, so what remains of it must pass under the next leader.
     site.machines[1].kill()?;
-    site.fleet.wait_for_output(&["cluster", "describe", STAGING[1]], &["while the health is unknown"])?;
+    site.fleet.wait_for_output(&["describe", "cluster", STAGING[1]], &["while the health is unknown"])?;
     let before = site.stored_soak(STAGING[1])?;
     ensure!((soak.as_secs() / 4..soak.as_secs()).contains(&before), "{before}");
     let leader = site.fleet.leader()?;
@@ -139,7 +139,7 @@ fn production_follows_staging_after_its_failure_and_a_leader_change() -> Result<
     site.fleet.servers[leader].start()?;
     site.watch_production(soak / 2)?;
     site.machines[1].run_with_saved_config()?;
-    site.fleet.wait_for_output(&["cluster", "describe", STAGING[1]], &["; counting"])?;
+    site.fleet.wait_for_output(&["describe", "cluster", STAGING[1]], &["; counting"])?;
     ensure!(site.stored_soak(STAGING[1])? >= before, "the leader change has reset the soak time");
 
     for machine in site.production() {
@@ -162,8 +162,8 @@ fn production_never_starts_if_staging_is_deleted_during_the_soak_time() -> Resul
         site.fleet.run_ok(&["cluster", "delete", name, "--force", "--yes"])?;
     }
     site.fleet.wait_for_output(&["status"], &["First: prod-1 follows the clusters env=staging", NO_MATCH])?;
-    site.fleet.wait_for_output(&["cluster", "describe", "prod-1"], &["waiting for the clusters", NO_MATCH])?;
-    site.fleet.wait_for_output(&["cluster", "describe", "prod-13"], &["waiting for the clusters", NO_MATCH])?;
+    site.fleet.wait_for_output(&["describe", "cluster", "prod-1"], &["waiting for the clusters", NO_MATCH])?;
+    site.fleet.wait_for_output(&["describe", "cluster", "prod-13"], &["waiting for the clusters", NO_MATCH])?;
     site.watch_production(soak + Duration::from_secs(10))
 }
 
@@ -174,11 +174,11 @@ fn limited_user_sees_what_production_waits_for_but_no_other_cluster() -> Result<
     site.apply()?;
     let (server, config) = (&site.fleet.servers[0], site.fleet.secret_file().to_string_lossy().into_owned());
     server.done(&["user", "add", "team", "--role=admin", "--clusters=prod-1", "--to-file", &config])?;
-    for command in [&["get", "clusters"][..], &["operation", "list"], &["status"], &["events"]] {
+    for command in [&["get", "clusters"][..], &["get", "operations"], &["status"], &["events"]] {
         let seen = server.muster(&[command, &["-o", "json", "--config", &config]].concat())?.stdout;
         ensure!(!seen.is_empty() && STAGING.iter().all(|name| !seen.contains(name)), "{command:?}: {seen}");
     }
-    server.wait_for_output(&["cluster", "describe", "prod-1", "--config", &config], &["env=staging have run"])?;
+    server.wait_for_output(&["describe", "cluster", "prod-1", "--config", &config], &["env=staging have run"])?;
     let text = fs::read_to_string(site.directory.join("prod-1.yaml"))?.replace("env=staging", "env!=prod");
     let refused = server.muster_with(&["cluster", "apply", "-f", "-", "--dry-run", "--config", &config], &text)?;
     ensure!(refused.code != 0 && refused.stderr.contains("only your clusters"), "{refused:?}");

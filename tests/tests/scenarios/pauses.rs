@@ -21,7 +21,7 @@ fn wait_nodes(server: &Server, count: usize, matches: impl Fn(&Value) -> bool) -
 }
 
 fn count_jobs(server: &Server, kind: &str) -> Result<usize> {
-    let jobs = server.json(&["job", "list"])?;
+    let jobs = server.json(&["get", "jobs"])?;
     Ok(jobs["items"].as_array().into_iter().flatten().filter(|job| job["kind"] == kind).count())
 }
 
@@ -130,7 +130,7 @@ fn server_clock_jumping_into_the_maintenance_window_does_not_start_maintenance()
     let (server, clock) = server_with(&hours(7, 10))?;
     let machines = join(&server, &["cp1", "w1"])?;
     machines[1].set_fault("RebootRequired")?;
-    server.wait_for_output(&["cluster", "describe", "prod"], &["waiting for the maintenance window"])?;
+    server.wait_for_output(&["describe", "cluster", "prod"], &["waiting for the maintenance window"])?;
 
     // A short jump does not move the replicated state's time, so this pause ends automatically.
     clock.set(-HOUR / 4)?;
@@ -145,11 +145,11 @@ fn server_clock_jumping_into_the_maintenance_window_does_not_start_maintenance()
         let is_ahead = events.is_ok_and(|events| events.iter().any(|event| seconds_ahead(&event["at"]) > 7 * HOUR));
         if is_ahead { Ok(()) } else { Err("not yet".into()) }
     })?;
-    server.wait_for_output(&["cluster", "describe", "prod"], &["the cluster is paused: the clocks"])?;
+    server.wait_for_output(&["describe", "cluster", "prod"], &["the cluster is paused: the clocks"])?;
     clock.set(0)?;
     server.wait_for_output(&["status"], &["1 problem: Muster has paused prod (ClockMovedBackwards)"])?;
     server.done(&["cluster", "resume"])?;
-    server.wait_for_output(&["cluster", "describe", "prod"], &["waiting for the maintenance window"])?;
+    server.wait_for_output(&["describe", "cluster", "prod"], &["waiting for the maintenance window"])?;
     let nodes = server.nodes()?;
     ensure!(nodes.iter().all(|node| node["maintenance"]["began"].is_null()), "a drain has begun: {nodes:?}");
     ensure!(count_jobs(&server, "reboot")? == 0);
@@ -208,11 +208,11 @@ fn sole_voter_does_not_repeat_node_reboots_after_its_data_is_rolled_back() -> Re
 fn restored_fleet_adopts_a_cluster_created_after_the_backup_instead_of_reinitialising_it() -> Result<()> {
     let (mut server, _clock) = server_with("")?;
     let [backup, key, config] = ["backup", "key", "server.toml"].map(|it| server.home().join(it).display().to_string());
-    server.done(&["backup", &backup, "--key-file", &key])?;
+    server.done(&["fleet", "backup", &backup, "--key-file", &key])?;
     let first = join(&server, &["cp1"])?;
     server.stop()?;
     fs::remove_dir_all(server.data_dir())?;
-    server.done(&["restore", &backup, "--key-file", &key, "--config", &config])?;
+    server.done(&["fleet", "restore", &backup, "--key-file", &key, "--config", &config])?;
     start(&mut server)?;
 
     let second = boot(&server, "cp2")?;

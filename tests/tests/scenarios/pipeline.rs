@@ -60,7 +60,7 @@ fn diff_has_the_exit_codes_of_kubectl_and_lets_no_viewer_test_a_guess() -> Resul
     assert_eq!((wrong_guess.code, wrong_guess.stdout), (0, right_guess.stdout));
     fs::write(&file, FILE.replace("count: 3", "count: 5"))?;
     server.done(&["cluster", "apply", "-f", &file])?;
-    let audit = server.done(&["audit", "export"])?;
+    let audit = server.done(&["fleet", "audit", "export"])?;
     ensure!(
         audit.contains("password]: new content, spec.pools[cp].count: 3 → 5") && !audit.contains("hunter"),
         "{audit}"
@@ -214,7 +214,7 @@ fn tokens_go_to_files_and_deletes_can_ignore_what_is_missing() -> Result<()> {
     machine.run(&server.endpoint()?, Some(fs::read_to_string(path(&server, "tokens/cp1"))?.trim()), &[])?;
     server.done(&["wait", "node/cp1", "--for=phase=Ready", "--timeout=2m"])?;
     for (command, secret) in
-        [("token create --pool=w", "mst-"), ("server token create", "mst-"), ("join-command", "--token ")]
+        [("token create --pool=w", "mst-"), ("server token create", "mst-"), ("node join-command", "--token ")]
     {
         let to = path(&server, &command.replace(' ', "_"));
         let args: Vec<&str> = command.split(' ').chain(["--to", &to]).collect();

@@ -141,7 +141,7 @@ fn wrong_password_certificate_or_identity_changes_nothing() -> Result<()> {
     expect_failure(&power_on()?, "wrong certificate")?;
     let machine = bmc.machine();
     ensure!(machine.resets.is_empty() && machine.logins == logins, "{machine:?}");
-    let data = fleet.run_ok(&["events"])? + &fleet.run_ok(&["audit", "export"])? + &fleet.servers[0].log();
+    let data = fleet.run_ok(&["events"])? + &fleet.run_ok(&["fleet", "audit", "export"])? + &fleet.servers[0].log();
     ensure!(data.contains("SetBmc") && !data.contains(PASSWORD));
     Ok(())
 }
@@ -167,7 +167,7 @@ fn provisioning_is_batched_and_approves_only_a_sole_claimant_of_a_trusted_networ
         "--no-wait",
     ])?;
     fleet.wait_for_output(
-        &["operation", "describe", "op-1"],
+        &["describe", "operation", "op-1"],
         &["cp: waiting for the machine", "w1: waiting for a place"],
     )?;
     ensure!(cp.machine().is_on && !w1.machine().is_on);
@@ -175,7 +175,7 @@ fn provisioning_is_batched_and_approves_only_a_sole_claimant_of_a_trusted_networ
     wait_for("the second batch starts", || w1.machine().is_on)?;
     machines[1].run(&endpoint, None, &[])?;
     fleet.run_ok(&["operation", "wait", "op-1"])?;
-    let audit = fleet.run_ok(&["audit", "export"])?;
+    let audit = fleet.run_ok(&["fleet", "audit", "export"])?;
     ensure!(audit.contains("approval is waived") && audit.matches("approved machine").count() == 2, "{audit}");
 
     let mut impostor = fleet.machine("impostor")?.with_hardware_of(&machines[1]);
@@ -185,7 +185,7 @@ fn provisioning_is_batched_and_approves_only_a_sole_claimant_of_a_trusted_networ
     fleet.run_ok(&["node", "provision", "--all", "--yes", "--no-wait"])?;
     wait_for("the last row is powered on", || w2.machine().is_on)?;
     machines[2].run(&endpoint, None, &[])?;
-    fleet.wait_for_output(&["operation", "describe", "op-2"], &["w2: waiting for approval"])?;
+    fleet.wait_for_output(&["describe", "operation", "op-2"], &["w2: waiting for approval"])?;
     fleet.run_ok(&["node", "power", "off", "w2", "--yes"])?;
     let early = fleet.muster(&["node", "provision", "w2", "--trust-boot-network", "--yes"])?;
     expect_failure(&early, "before its power-on")
@@ -218,7 +218,7 @@ fn fence_ends_with_a_sign_of_life_and_a_removal_reads_off_again() -> Result<()> 
     let logins = bmc.machine().logins;
     wait_for("the last reading is outdated", || bmc.machine().logins > logins + 4)?;
     fleet.run_ok(&["node", "remove", "w1", "--yes", "--no-wait"])?;
-    fleet.wait_for_output(&["operation", "describe", "op-4"], &["must report Off again"])?;
+    fleet.wait_for_output(&["describe", "operation", "op-4"], &["must report Off again"])?;
     fleet.wait_for_output(&["get", "nodes", "-o", "wide"], &["must report Off again"])?;
     expect_failure(&fleet.muster(&["node", "unfence", "w1"])?, "relies on it being off")?;
     bmc.machine().fixed_response = None;
@@ -261,11 +261,11 @@ fn leader_that_is_frozen_after_it_committed_a_power_off_sends_nothing_when_it_re
     followers.iter().try_for_each(|at| fleet.servers[*at].resume())?;
     fleet.leader_other_than(old)?;
     wait_for("the new leader cuts the power", || !bmc.machine().is_on)?;
-    let audit = fleet.run_ok(&["audit", "export"])?;
+    let audit = fleet.run_ok(&["fleet", "audit", "export"])?;
     ensure!(audit.matches("powering off").count() == 2, "the old leader's request was not committed: {audit}");
 
     fleet.run_ok(&["node", "power", "on", "w1", "--no-wait"])?;
-    fleet.wait_for_output(&["operation", "describe", "op-2"], &["is unanswered, and must expire first"])?;
+    fleet.wait_for_output(&["describe", "operation", "op-2"], &["is unanswered, and must expire first"])?;
     fleet.servers[old].resume()?;
     fleet.run_ok(&["operation", "wait", "op-2"])?;
     fleet.settle()?;

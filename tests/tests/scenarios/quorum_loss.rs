@@ -28,8 +28,8 @@ fn only_surviving_server_can_be_forced_to_continue_alone_after_quorum_is_lost() 
     // The first call may arrive before the leader has detected the quorum loss, in which case its
     // outcome is unknown.
     eventually("an error that names the fix", MEDIUM_TIMEOUT, || {
-        match fleet.muster(&["backup", &file, "--key-file", &key]) {
-            Ok(refused) if refused.code == 5 && refused.stderr.contains("muster storage backup") => Ok(()),
+        match fleet.muster(&["fleet", "backup", &file, "--key-file", &key]) {
+            Ok(refused) if refused.code == 5 && refused.stderr.contains("muster fleet storage backup") => Ok(()),
             other => Err(format!("{other:?}")),
         }
     })?;
@@ -39,7 +39,7 @@ fn only_surviving_server_can_be_forced_to_continue_alone_after_quorum_is_lost() 
     fleet.servers[0].kill()?;
     let saved = fleet.servers[0].storage(&["backup", &file, "--key-file", &key])?;
     assert_eq!(saved.code, 0, "{saved:?}");
-    let verified = fleet.run_ok(&["backup", "verify", &file, "--key-file", &key])?;
+    let verified = fleet.run_ok(&["fleet", "backup", "verify", &file, "--key-file", &key])?;
     assert!(verified.contains("and decrypted: 1 clusters, 1 nodes"), "{verified}");
 
     let output = fleet.servers[0].storage(&["force-new-cluster"])?;

@@ -86,7 +86,7 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
 
     let expired = prod(&["--pool", "worker", "--ttl", "1s"])?;
     eventually("the expiry", SHORT_TIMEOUT, || {
-        let tokens = server.json(&["token", "list"]).map_err(|error| error.to_string())?;
+        let tokens = server.json(&["get", "tokens"]).map_err(|error| error.to_string())?;
         let state = tokens["items"].as_array().into_iter().flatten().find(|token| token["id"] == id_of(&expired));
         if state.is_some_and(|token| token["state"] == "Expired") { Ok(()) } else { Err(format!("{state:?}")) }
     })?;

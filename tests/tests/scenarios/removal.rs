@@ -47,11 +47,11 @@ fn removal_survives_a_leader_change_and_a_dead_control_plane_is_replaced() -> Re
     let refused = fleet.muster(&replace[..replace.len() - 1])?;
     ensure!(refused.code == 4 && refused.stderr.contains("--powered-off"), "{refused:?}");
     ensure!(fleet.run_ok(&replace)?.contains("joined"));
-    fleet.wait_for_output(&["etcd", "list", "prod"], &["cp4"])?;
+    fleet.wait_for_output(&["get", "etcd-members", "--cluster", "prod"], &["cp4"])?;
     ensure!(names(&fleet, &["get", "nodes"])? == ["cp1", "cp2", "cp4"]);
 
     fleet.run_ok(&["node", "remove", "cp1", "cp2", "--yes"])?;
-    let members = fleet.run_ok(&["etcd", "list", "prod"])?;
+    let members = fleet.run_ok(&["get", "etcd-members", "--cluster", "prod"])?;
     ensure!(members.contains("cp4") && ["cp1", "cp2", "cp3"].iter().all(|name| !members.contains(name)), "{members}");
     Ok(())
 }

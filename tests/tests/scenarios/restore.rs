@@ -51,7 +51,7 @@ impl Fleet {
             server,
             machines,
         };
-        fleet.done(&["backup", &fleet.backup(), "--key-file", &fleet.key()])?;
+        fleet.done(&["fleet", "backup", &fleet.backup(), "--key-file", &fleet.key()])?;
         fs::create_dir(&fleet.old_context)?;
         for file in fs::read_dir(fleet.server.home().join("user"))? {
             let file = file?;
@@ -76,9 +76,9 @@ impl Fleet {
         self.server.done(args)
     }
 
-    /// Runs `muster restore` into the server's data directory.
+    /// Runs `muster fleet restore` into the server's data directory.
     fn restore(&self, file: &str, key: &str) -> Result<muster_tests::Output> {
-        self.server.muster(&["restore", file, "--key-file", key, "--config", &self.path("server.toml")])
+        self.server.muster(&["fleet", "restore", file, "--key-file", key, "--config", &self.path("server.toml")])
     }
 
     /// Kills the server and deletes its data and seal key.
@@ -153,7 +153,7 @@ async fn lost_fleet_is_restored_from_backup() -> Result<()> {
     check_invalid_backups_are_rejected(&fleet)?;
     let restored = fleet.restore(&fleet.backup(), &fleet.key())?;
     assert_eq!(restored.code, 0, "{}", restored.stderr);
-    assert!(restored.stdout.contains("pin sha256:") && restored.stderr.contains("muster serve"), "{restored:?}");
+    assert!(restored.stdout.contains("pin sha256:") && restored.stderr.contains("muster server run"), "{restored:?}");
     assert_eq!(fleet.restore(&fleet.backup(), &fleet.key())?.code, 1, "twice into one directory");
     fleet.server.start()?;
     fleet.server.wait_ready()?;
@@ -243,7 +243,7 @@ async fn backup_taken_under_load_contains_every_token_whose_creation_was_acknowl
         let key = server.home().join("b.key").display().to_string();
         std::thread::scope(|scope| -> Result<()> {
             let load = scope.spawn(|| (0..5).try_for_each(|_| create().map(drop)));
-            server.done(&["backup", &file, "--key-file", &key])?;
+            server.done(&["fleet", "backup", &file, "--key-file", &key])?;
             load.join().map_err(|_| anyhow::anyhow!("the load panicked"))?
         })?;
         let signer = ExpectedSigner::Pin(server.json(&["status"])?["rootPin"].as_str().context("no pin")?.parse()?);
@@ -253,7 +253,7 @@ async fn backup_taken_under_load_contains_every_token_whose_creation_was_acknowl
         for id in before {
             ensure!(contents.state.enrolment_tokens.keys().any(|token| token.as_str() == id), "{id} is missing");
         }
-        let verified = server.json(&["backup", "verify", &file, "--key-file", &key])?;
+        let verified = server.json(&["fleet", "backup", "verify", &file, "--key-file", &key])?;
         assert_eq!(
             (&verified["pin"], &verified["kind"]),
             (&backup.signer().to_string().into(), &"Backup".into()),

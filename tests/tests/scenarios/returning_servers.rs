@@ -137,7 +137,7 @@ fn server_that_accidentally_created_its_own_fleet_can_discard_it_and_join_anothe
         used.contains("created by this machine") && used.contains("clusters: 1") && used.contains("rm -r"),
         "{used}"
     );
-    assert!(!used.contains("muster serve") && !used.contains("server remove"), "{used}");
+    assert!(!used.contains("muster server run") && !used.contains("server remove"), "{used}");
 
     // Continue with the copy made before the cluster was created.
     let mut newcomer = running;

@@ -53,13 +53,13 @@ fn data_keys(seal: &Value) -> Vec<(u64, u64)> {
 #[ignore = "e2e: slow"]
 fn rotating_the_data_key_reencrypts_all_secrets_and_deletes_the_old_key() -> Result<()> {
     let (mut fleet, _machine) = fleet_with_control_plane()?;
-    let before = data_keys(&fleet.json(&["seal", "status"])?);
+    let before = data_keys(&fleet.json(&["fleet", "seal", "status"])?);
     ensure!(before.len() == 1 && before[0].0 == 1 && before[0].1 > 5, "{before:?}");
     under_load(&fleet, || {
         for last in [2, 3] {
-            fleet.run_ok(&["seal", "rotate"])?;
+            fleet.run_ok(&["fleet", "seal", "rotate"])?;
             eventually("only the new data key", LONG_TIMEOUT, || {
-                let keys = fleet.json(&["seal", "status"]).map(|seal| data_keys(&seal));
+                let keys = fleet.json(&["fleet", "seal", "status"]).map(|seal| data_keys(&seal));
                 let keys = keys.map_err(|error| format!("{error:#}"))?;
                 let is_done = keys.len() == 1 && keys[0].0 == last && keys[0].1 >= before[0].1;
                 if is_done { Ok(()) } else { Err(format!("{keys:?}")) }
@@ -73,7 +73,7 @@ fn rotating_the_data_key_reencrypts_all_secrets_and_deletes_the_old_key() -> Res
         server.start()?;
         server.wait_ready()?;
     }
-    fleet.run_ok(&["join-command", "--cluster", "prod"])?;
+    fleet.run_ok(&["node", "join-command", "--cluster", "prod"])?;
     let events = fleet.servers[0].events()?;
     let count_events = |reason: &str| events.iter().filter(|event| event["reason"] == reason).count();
     assert_eq!((count_events("EpochStarted"), count_events("EpochEnded")), (2, 2), "{events:?}");
@@ -121,14 +121,14 @@ fn old_seal_key_can_be_deleted_after_restarting_with_a_new_one() -> Result<()> {
         with_seal(server, &format!("path = {:?}", new.display().to_string()))?;
         fs::remove_file(&old)?;
         restart(server)?;
-        fleet.run_ok(&["join-command", "--cluster", "prod"])?;
+        fleet.run_ok(&["node", "join-command", "--cluster", "prod"])?;
     }
     // Restart the leader and create a join command, to check that the next leader can also unseal
     // its secrets.
     for _ in 0..2 {
         let leader = fleet.leader()?;
         restart(&mut fleet.servers[leader])?;
-        fleet.run_ok(&["join-command", "--cluster", "prod"])?;
+        fleet.run_ok(&["node", "join-command", "--cluster", "prod"])?;
     }
     Ok(())
 }
@@ -182,7 +182,7 @@ fn user_keeps_the_same_private_key_after_renewing_their_certificate() -> Result<
     under_load(&fleet, || fleet.run_ok(&["user", "renew"]))?;
     assert_ne!(read("crt")?, certificates);
     assert_eq!(read("key")?, keys);
-    fleet.run_ok(&["server", "list"])?;
+    fleet.run_ok(&["get", "servers"])?;
     let events = fleet.servers[0].events()?;
     assert!(events.iter().any(|event| event["reason"] == "UserRenewed"), "{events:?}");
     Ok(())
@@ -200,9 +200,9 @@ fn ca_rotation_keeps_machines_connected_and_invalidates_old_certificates() -> Re
     let attacker = runtime.block_on(raw::connect_as_peer(&fleet.servers[0], &fleet.servers[2]))?;
     let call_peer = || runtime.block_on(raw::call(attacker.clone(), "/muster.internal.raft.v1.PeerService/Invoke"));
     under_load(&fleet, || {
-        fleet.run_ok(&["ca", "rotate"])?;
+        fleet.run_ok(&["fleet", "ca", "rotate"])?;
         eventually("all clients follow the rotation", LONG_TIMEOUT, || {
-            let now = fleet.json(&["ca", "status"]).map_err(|error| format!("{error:#}"))?;
+            let now = fleet.json(&["fleet", "ca", "status"]).map_err(|error| format!("{error:#}"))?;
             let is_done =
                 now["previousPin"] != "" && now["serversBehind"] == serde_json::json!([]) && now["nodesBehind"] == "0";
             if is_done { Ok(()) } else { Err(now.to_string()) }
@@ -219,7 +219,7 @@ fn ca_rotation_keeps_machines_connected_and_invalidates_old_certificates() -> Re
     restart(&mut fleet.servers[1])?;
     ensure!(matches!(call_peer()?, Outcome::Served(_)));
     under_load(&fleet, || {
-        fleet.run_ok(&["ca", "finish", "--yes"])?;
+        fleet.run_ok(&["fleet", "ca", "finish", "--yes"])?;
         eventually("the attacker's connection to be closed", MEDIUM_TIMEOUT, || match call_peer() {
             Ok(Outcome::Rejected(_)) => Ok(()),
             other => Err(format!("{other:?}")),

@@ -127,7 +127,7 @@ impl Scenario {
             }
             // The test hosts have no systemd, so the 2 halves of this command run separately.
             Action::Command { host, text, expected_output, .. } if text.starts_with(INIT_FROM_BACKUP) => {
-                let restore = text.replace(INIT_FROM_BACKUP, "muster-on-disk restore");
+                let restore = text.replace(INIT_FROM_BACKUP, "muster-on-disk fleet restore");
                 run_and_check(&self.shell(host)?, &restore, 0, expected_output)?;
                 self.systemctl(host, "muster server init")
             }

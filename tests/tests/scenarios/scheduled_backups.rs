@@ -81,7 +81,7 @@ impl Key {
     fn create(server: &Server, directory: &Path) -> Result<Self> {
         let fleet = text(&server.json(&["status"])?["fleet"])?;
         let file = directory.join(format!("{fleet}.key"));
-        let recipient = server.done(&["backup", "key", &file.display().to_string()])?.trim().to_owned();
+        let recipient = server.done(&["fleet", "backup", "key", &file.display().to_string()])?.trim().to_owned();
         Ok(Self { file, recipient, fleet })
     }
 }
@@ -123,7 +123,7 @@ fn wait_for_metric(server: &Server, line: &str) -> Result<()> {
 
 /// Takes a backup and returns its name.
 fn back_up(server: &Server) -> Result<String> {
-    text(&server.json(&["backup", "now"])?["name"])
+    text(&server.json(&["fleet", "backup", "now"])?["name"])
 }
 
 /// Creates a cluster with 1 control plane and an etcd snapshot.
@@ -163,11 +163,11 @@ fn check_retention(server: &Server, store: Store<'_>, key: &Key) -> Result<[Stri
     let kept = [back_up(server)?, back_up(server)?];
     assert_eq!(store.backups_of(&key.fleet)?, [kept.clone(), forged].concat());
     assert_eq!(store.backups_of(&other_key.fleet)?, [text(&status["backups"]["last"]["name"])?]);
-    let listed = store.muster(server, &["backup", "list"], key)?;
+    let listed = store.muster(server, &["fleet", "backup", "list"], key)?;
     let names: Vec<_> = listed.stdout.lines().filter_map(|line| line.split(' ').next()).collect();
     assert_eq!(names, ["NAME", &kept[1], &kept[0]], "{listed:?}");
     // The key file's pin, not the context, selects the fleet.
-    let verified = store.muster(server, &["backup", "verify"], &other_key)?;
+    let verified = store.muster(server, &["fleet", "backup", "verify"], &other_key)?;
     ensure!(verified.code == 0 && verified.stdout.contains(&other_key.fleet), "{verified:?}");
     Ok(kept)
 }
@@ -180,7 +180,7 @@ fn check_restore(server: &mut Server, store: Store<'_>, key: &Key, [older, newes
     store.put(newest, &damaged)?;
     ["data", "data-seal", "user"].iter().try_for_each(|name| fs::remove_dir_all(server.home().join(name)))?;
     let settings = server.settings_file().display().to_string();
-    let restored = store.muster(server, &["restore", "--config", &settings], key)?;
+    let restored = store.muster(server, &["fleet", "restore", "--config", &settings], key)?;
     ensure!(restored.code == 0, "{restored:?}");
     for expected in [&format!("skipping {newest}"), &format!("using {older}, taken"), "have another signer"] {
         ensure!(restored.stderr.contains(expected), "{expected}: {restored:?}");
@@ -199,7 +199,7 @@ fn check_restore(server: &mut Server, store: Store<'_>, key: &Key, [older, newes
     assert_eq!(store.backups_of(&text(&status["fleet"])?)?, kept);
     assert_eq!(store.backups_of(&key.fleet)?, before, "the restored fleet deleted its predecessor's backups");
     store.put(&kept[1], &store.get(&kept[1])?[..100])?;
-    let verified = store.muster(server, &["backup", "verify"], key)?;
+    let verified = store.muster(server, &["fleet", "backup", "verify"], key)?;
     ensure!(verified.stdout.starts_with(&kept[0]) && verified.stdout.contains("1 etcd snapshots"), "{verified:?}");
     Ok(())
 }
@@ -208,7 +208,7 @@ fn check_restore(server: &mut Server, store: Store<'_>, key: &Key, [older, newes
 fn fleet_is_backed_up_to_a_directory_on_schedule_and_restored_from_it() -> Result<()> {
     let (mut server, elsewhere) = (Server::bootstrap()?, tempfile::tempdir()?);
     let (key, directory) = (Key::create(&server, elsewhere.path())?, elsewhere.path().join("backups"));
-    let (store, refused) = (Store::Directory(&directory), server.muster(&["backup", "now"])?);
+    let (store, refused) = (Store::Directory(&directory), server.muster(&["fleet", "backup", "now"])?);
     ensure!(refused.code != 0 && refused.stderr.contains("no voter has a backup destination"), "{refused:?}");
 
     schedule(&mut server, store, &key, "1s")?;
@@ -249,14 +249,16 @@ async fn check_multipart_upload(s3: &S3Server) -> Result<()> {
 /// Checks that an untrusted certificate and a wrong secret key are errors that show no credentials.
 fn check_access_errors(fleet: &Fleet, s3: &S3Server) -> Result<()> {
     let (file, server) = (s3.file("credentials"), &fleet.servers[0]);
-    let untrusted = server.muster(&["backup", "list", &s3.url(), "--s3-credentials-file", &file.to_string_lossy()])?;
+    let untrusted =
+        server.muster(&["fleet", "backup", "list", &s3.url(), "--s3-credentials-file", &file.to_string_lossy()])?;
     ensure!(untrusted.code != 0 && untrusted.stderr.contains("certificate"), "{untrusted:?}");
     let credentials = fs::read_to_string(&file)?;
     fs::write(&file, credentials.replace("SECRET_ACCESS_KEY=", "SECRET_ACCESS_KEY=wrong"))?;
-    let refused = fleet.muster(&["backup", "now"])?;
+    let refused = fleet.muster(&["fleet", "backup", "now"])?;
     fs::write(&file, &credentials)?;
     ensure!(refused.code != 0 && refused.stderr.contains("SignatureDoesNotMatch"), "{refused:?}");
-    let settings = server.done(&["serve", "--print-config", "--config", &server.settings_file().to_string_lossy()])?;
+    let settings =
+        server.done(&["server", "run", "--print-config", "--config", &server.settings_file().to_string_lossy()])?;
     let shown = fleet.servers.iter().map(Server::log).chain([refused.stderr, settings]).collect::<String>();
     let mut secrets = credentials.lines().filter_map(|line| line.split_once('='));
     ensure!(secrets.all(|(_, secret)| !shown.contains(secret)), "a credential was shown");
@@ -283,7 +285,7 @@ fn backups_to_s3_survive_an_outage_and_a_failover_and_restore_the_fleet() -> Res
 
     let before = back_up(&fleet.servers[0])?;
     s3.stop()?;
-    let failed = fleet.muster(&["backup", "now"])?;
+    let failed = fleet.muster(&["fleet", "backup", "now"])?;
     let status = fleet.json(&["status"])?;
     ensure!(failed.code != 0 && problem(&status, "BackupFailed").is_some(), "{failed:?} {status}");
     assert_eq!(status["backups"]["last"]["name"], before);
@@ -292,7 +294,7 @@ fn backups_to_s3_survive_an_outage_and_a_failover_and_restore_the_fleet() -> Res
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     let successor = fleet.leader_other_than(leader)?;
-    let after = text(&fleet.json(&["backup", "now"])?["name"])?;
+    let after = text(&fleet.json(&["fleet", "backup", "now"])?["name"])?;
     ensure!(fleet.servers[successor].log().contains(&after), "server {successor} did not take {after}");
     fleet.servers[leader].start()?;
     fleet.servers[leader].wait_ready()?;

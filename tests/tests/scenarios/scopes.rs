@@ -137,7 +137,7 @@ fn cluster_administrator_reaches_nothing_else_through_any_rpc() -> Result<()> {
         (id("clusters", "victim")?, id("nodes", "victim-cp")?, id("nodes", "unassigned")?);
     let token = text(&["token", "create", "--cluster=victim", "--pool=cp", "--node=victim-2"], "/stored/id")?;
     let operation = text(&["node", "uncordon", "victim-cp", "--no-wait"], "/id")?;
-    let actions = || Ok::<_, anyhow::Error>(server.done(&["audit", "export"])?.matches("/user/team").count());
+    let actions = || Ok::<_, anyhow::Error>(server.done(&["fleet", "audit", "export"])?.matches("/user/team").count());
     let actions_before = actions()?;
 
     let chain = CertificateDer::pem_file_iter(&team)?.collect::<Result<_, _>>()?;
@@ -186,7 +186,7 @@ fn cluster_administrator_reaches_nothing_else_through_any_rpc() -> Result<()> {
     }
     ensure!(faults.is_empty(), "{faults:#?}");
     ensure!(calls > 150, "only {calls} calls were made");
-    ensure!(actions()? == actions_before, "a call changed something: {}", server.done(&["audit", "list"])?);
+    ensure!(actions()? == actions_before, "a call changed something: {}", server.done(&["fleet", "audit", "list"])?);
     server.done(&["wait", "node/unassigned", "--for=phase=PendingApproval", "--timeout=10s"]).map(drop)
 }
 

@@ -81,7 +81,7 @@ async fn server_started_with_the_wrong_seal_key_stays_sealed_and_does_not_modify
     write_key(&server.seal_key(), &own)?;
     server.start()?;
     server.wait_ready()?;
-    assert_eq!(server.json(&["cluster", "list"])?["items"][0]["spec"]["name"], "prod");
+    assert_eq!(server.json(&["get", "clusters"])?["items"][0]["spec"]["name"], "prod");
     Ok(())
 }
 
@@ -99,7 +99,7 @@ async fn server_waits_for_a_missing_seal_key_instead_of_generating_a_new_one() -
     // Restoring the key file needs no restart.
     write_key(&server.seal_key(), &own)?;
     server.wait_ready()?;
-    assert_eq!(server.json(&["cluster", "list"])?["items"][0]["spec"]["name"], "prod");
+    assert_eq!(server.json(&["get", "clusters"])?["items"][0]["spec"]["name"], "prod");
     server.stop()?;
     assert_eq!(secrets_of(state_of(&server.data_dir(), 1).await?)?, before, "the state was changed");
     Ok(())
@@ -140,9 +140,9 @@ fn commands_run_outside_systemd_reject_settings_that_need_a_systemd_credential()
     fs::write(&settings, format!("[server]\ndata_dir = {data_dir:?}\n[seal]\nkind = \"credential\"\n"))?;
     let pin = format!("sha256:{}", "0".repeat(64));
     for (command, fix) in [
-        (&["serve"][..], "Next: start the service, as root: muster server init"),
+        (&["server", "run"][..], "Next: start the service, as root: muster server init"),
         (&["server", "join", "https://127.0.0.1:1", "--ca", &pin], "`muster-on-disk`"),
-        (&["storage", "force-new-cluster"], "`muster-on-disk`"),
+        (&["fleet", "storage", "force-new-cluster"], "`muster-on-disk`"),
     ] {
         let output = host.muster(&[command, &["--config", &settings.to_string_lossy()]].concat())?;
         assert!(output.code != 0 && output.stderr.contains(fix), "{output:?}");

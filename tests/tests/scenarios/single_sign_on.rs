@@ -34,8 +34,10 @@ impl Site {
     }
 
     fn apply(&self, name: &str, spec: Value, options: &[&str]) -> Result<Output> {
-        self.server
-            .muster_with(&[&["issuer", "apply", "-f", "-"], options].concat(), &self.provider.issuer_file(name, spec))
+        self.server.muster_with(
+            &[&["fleet", "issuer", "apply", "-f", "-"], options].concat(),
+            &self.provider.issuer_file(name, spec),
+        )
     }
 
     fn admit_people(&self, client: &str, options: &[&str]) -> Result<()> {
@@ -133,7 +135,7 @@ async fn check_flow(mut site: Site, options: &[&str]) -> Result<Site> {
     fails(&site.on("laptop", &[&["login", &endpoint.server, &wrong_pin], options].concat())?, "pin")?;
     site.provider.set_groups("ann", "team platform")?;
     prints(&site.log_in(&browser, "laptop", &first_time).await?, "admin of the whole fleet")?;
-    prints(&site.on("laptop", &["user", "list"])?, "oidc.ann.")?;
+    prints(&site.on("laptop", &["get", "users"])?, "oidc.ann.")?;
     fails(&site.on("laptop", &["server", "token", "create"])?, "your access expires")?;
     fails(&site.on("laptop", &["user", "renew"])?, "muster login")?;
     fails(&site.apply("mine", json!({}), &[&site.config("laptop")])?, "your access expires")?;
@@ -149,7 +151,7 @@ async fn check_flow(mut site: Site, options: &[&str]) -> Result<Site> {
     fails(&site.log_in(&browser, "laptop", options).await?, "no rule grants you access")?;
     fails(&site.on("desktop", &["get", "clusters"])?, "has ended")?;
     assert_eq!(site.on("desktop", &["get", "clusters"])?.code, 8);
-    ensure!(site.server.done(&["audit", "list"])?.contains("NoMatchingRule"));
+    ensure!(site.server.done(&["fleet", "audit", "list"])?.contains("NoMatchingRule"));
 
     site.provider.set_groups("ann", "team")?;
     prints(&site.log_in(&browser, "laptop", options).await?, "viewer of dev")?;
@@ -181,9 +183,10 @@ async fn device_flow_follows_the_providers_keys_and_groups_with_a_sealed_client_
     fs::write(&secret, OidcProvider::CLIENT_SECRET)?;
     site.admit_people("confidential", &["--client-secret-file", &secret.to_string_lossy()])?;
     site.admit_people("confidential", &[])?;
-    site.server.done(&["seal", "rotate"])?;
+    site.server.done(&["fleet", "seal", "rotate"])?;
     let Site { server, .. } = Box::pin(check_flow(site, &["--device"])).await?;
-    let printed = server.log() + &server.done(&["audit", "export"])? + &server.done(&["issuer", "list", "-o=json"])?;
+    let printed =
+        server.log() + &server.done(&["fleet", "audit", "export"])? + &server.done(&["get", "issuers", "-o=json"])?;
     ensure!(!printed.contains("canary of") && !printed.contains("eyJ"), "a secret or a token was printed");
     Ok(())
 }
@@ -207,7 +210,7 @@ async fn dashboard_button_signs_in_until_the_issuer_is_deleted() -> Result<()> {
     shows(&browser, "oidc.ann.").await?;
     shows(&browser, "dev").await?;
     ensure!(!browser.text().await?.contains("prod"));
-    site.server.done(&["issuer", "delete", "corp", "--yes"])?;
+    site.server.done(&["fleet", "issuer", "delete", "corp", "--yes"])?;
     browser.open(DASHBOARD).await?;
     shows(&browser, "muster dashboard --link").await?;
     browser.close().await
@@ -266,14 +269,14 @@ fn pipeline_token_is_exchanged_once_and_each_refusal_has_its_reason() -> Result<
     rule["claims"]["event_name"] = json!("push");
     prints(&site.apply("ci", json!({ "rules": [rule] }), &[])?, "--token-file")?;
     site.admit_people("public", &[])?;
-    let audience = site.server.json(&["issuer", "list"])?["items"][0]["audience"].clone();
+    let audience = site.server.json(&["get", "issuers"])?["items"][0]["audience"].clone();
     let claims = json!({ "aud": audience, "sub": "repo:a/b", "repository": "a/b", "repository_id": "7", "ref_protected": "true", "event_name": "push" });
     let retired = site.provider.token(&claims)?;
     site.provider.rotate_key()?;
     let token = site.provider.token(&claims)?;
     prints(&site.exchange("job", &token, &[])?, "admin of dev")?;
     let created = site.on("job", &["token", "create", "--cluster=dev", "--pool=worker", "--ttl=24h", "-o=json"])?;
-    let users = site.server.json(&["user", "list"])?;
+    let users = site.server.json(&["get", "users"])?;
     let expiry = |of: &Value| of["expires"].as_str().map(|time| time[..19].to_owned()).context(of.to_string());
     assert_eq!(expiry(&serde_json::from_str::<Value>(&created.stdout)?["stored"])?, expiry(&users["items"][0])?);
 
@@ -293,7 +296,8 @@ fn pipeline_token_is_exchanged_once_and_each_refusal_has_its_reason() -> Result<
         changed[name] = value;
         fails(&site.exchange("thief", &site.provider.token(&changed)?, &[])?, why)?;
     }
-    let audited = || Ok::<_, anyhow::Error>(site.server.done(&["audit", "export"])?.matches("RefuseSignIn").count());
+    let audited =
+        || Ok::<_, anyhow::Error>(site.server.done(&["fleet", "audit", "export"])?.matches("RefuseSignIn").count());
     assert_eq!(audited()?, 5, "only tokens with a valid signature are audited");
     prints(&site.on("job", &["get", "clusters"])?, "dev")?;
     for _ in 0..30 {

@@ -113,7 +113,7 @@ fn check_single_node(server: &Server, winner: &Applicant) -> Result<()> {
     let nodes = server.nodes()?;
     assert_eq!(nodes.len(), 1, "{nodes:?}");
     assert_eq!(nodes[0]["keyFingerprint"], winner.fingerprint(), "{nodes:?}");
-    let tokens = server.json(&["token", "list"])?;
+    let tokens = server.json(&["get", "tokens"])?;
     assert_eq!(
         (&tokens["items"][0]["state"], tokens["items"][0]["usesLeft"].as_u64().unwrap_or_default()),
         (&"Spent".into(), 0)

@@ -35,7 +35,7 @@ fn check_fails(fleet: &Fleet, words: &[&str], expected: &str) -> Result<()> {
 #[test]
 fn drill_shows_its_result_and_a_skipped_one_changes_nothing() -> Result<()> {
     let (fleet, machine) = with_snapshot()?;
-    let list = || fleet.run_ok(&["cluster", "snapshot", "list", "prod"]);
+    let list = || fleet.run_ok(&["get", "snapshots", "--cluster", "prod"]);
     machine.set_fault("CopyLacksMemory")?;
     check_fails(&fleet, &DRILL, "memory is short")?;
     assert_eq!(reason(&fleet)?, "");
@@ -74,7 +74,7 @@ fn other_job_ends_a_drill_and_does_not_wait_for_it() -> Result<()> {
     let started = fleet.run_ok(&[&DRILL[..], &["--no-wait", "-o", "json"]].concat())?;
     let started: Value = serde_json::from_str(&started)?;
     muster_tests::eventually("the copy runs", muster_tests::LONG_TIMEOUT, || {
-        let jobs = fleet.run_ok(&["job", "list"]).map_err(|error| error.to_string())?;
+        let jobs = fleet.run_ok(&["get", "jobs"]).map_err(|error| error.to_string())?;
         if jobs.contains("run-snapshot-copy") { Ok(()) } else { Err(jobs) }
     })?;
     fleet.run_ok(&["node", "inspect", "cp1"])?;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 /// Marker text in a simulated machine's etcd database.
 const SIMULATED_SNAPSHOT_MARKER: &str = "this snapshot is made up";
-const LIST: [&str; 4] = ["cluster", "snapshot", "list", "prod"];
+const LIST: [&str; 4] = ["get", "snapshots", "--cluster", "prod"];
 
 fn cluster_file() -> ClusterFile {
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"])
@@ -62,7 +62,7 @@ fn etcd_snapshot_remains_available_when_one_of_its_copies_is_corrupted_or_lost()
     let taken = fleet.run_ok(&["cluster", "snapshot", "take", "prod"])?;
     ensure!(taken.contains("cp1 (simulated)"), "{taken}");
     wait_for_json(&fleet.servers[0], &LIST, "/items/0/servers", &json!(["1", "2", "3"]))?;
-    let described = fleet.run_ok(&["cluster", "describe", "prod"])?;
+    let described = fleet.run_ok(&["describe", "cluster", "prod"])?;
     ensure!(described.contains("ago by cp1 (simulated), on servers 1,2,3"), "{described}");
     let copy = copies(&fleet.servers[0])?.pop().context("no copy")?;
     let whole = fs::read(&copy)?;
@@ -77,7 +77,7 @@ fn etcd_snapshot_remains_available_when_one_of_its_copies_is_corrupted_or_lost()
 
     fs::write(&copy, &whole[..whole.len() - 1])?;
     export_and_check(&fleet.servers[0], "first.tar")?;
-    ensure!(fleet.run_ok(&["audit", "list"])?.contains("etcd snapshot 1 and the keys of cluster prod"));
+    ensure!(fleet.run_ok(&["fleet", "audit", "list"])?.contains("etcd snapshot 1 and the keys of cluster prod"));
 
     // Removing a server also rotates the data key.
     let lost = if fleet.leader()? == 2 { 1 } else { 2 };
@@ -86,7 +86,7 @@ fn etcd_snapshot_remains_available_when_one_of_its_copies_is_corrupted_or_lost()
     let new = fleet.add_learner(&ServerSettings::default())?;
     fleet.promote(new)?;
     wait_for_json(&fleet.servers[0], &LIST, "/items/0/servers", &json!(["1", fleet.id(3 - lost).to_string(), "4"]))?;
-    wait_for_json(&fleet.servers[0], &["seal", "status"], "/dataKeys/0/number", &json!(2))?;
+    wait_for_json(&fleet.servers[0], &["fleet", "seal", "status"], "/dataKeys/0/number", &json!(2))?;
     assert_eq!(copies(&fleet.servers[new])?.len(), 1);
     let is_repaired = || fs::read(&copy).is_ok_and(|now| now == whole);
     eventually("the damaged copy is replaced", LONG_TIMEOUT, || is_repaired().then_some(()).ok_or(String::new()))?;
@@ -95,15 +95,15 @@ fn etcd_snapshot_remains_available_when_one_of_its_copies_is_corrupted_or_lost()
     let key = ["--key-file", &path("backup.key")];
     let status = fleet.json(&["status"])?;
     let pin = ["--ca", status["rootPin"].as_str().context("no pin")?];
-    fleet.run_ok(&[&["backup", &path("fleet.muster")], key.as_slice()].concat())?;
+    fleet.run_ok(&[&["fleet", "backup", &path("fleet.muster")], key.as_slice()].concat())?;
     machine.kill()?;
     fleet.servers.iter_mut().filter(|server| server.runs()).try_for_each(Server::kill)?;
     let (server, settings) = (&mut fleet.servers[0], ["--config", &path("server.toml")]);
-    server.done(&[&["storage", "backup", &path("stopped.muster")], key.as_slice(), &settings].concat())?;
-    let verified = server.done(&[&["backup", "verify", &path("stopped.muster")], key.as_slice()].concat())?;
+    server.done(&[&["fleet", "storage", "backup", &path("stopped.muster")], key.as_slice(), &settings].concat())?;
+    let verified = server.done(&[&["fleet", "backup", "verify", &path("stopped.muster")], key.as_slice()].concat())?;
     ensure!(verified.contains("1 etcd snapshots"), "{verified}");
     ["data", "data-seal", "user"].iter().try_for_each(|directory| fs::remove_dir_all(home.join(directory)))?;
-    server.done(&[&["restore", &path("fleet.muster")], key.as_slice(), &pin, &settings].concat())?;
+    server.done(&[&["fleet", "restore", &path("fleet.muster")], key.as_slice(), &pin, &settings].concat())?;
     server.start()?;
     server.wait_ready()?;
     wait_for_json(server, &LIST, "/items/0/servers", &json!(["1"]))?;
@@ -150,7 +150,7 @@ fn backups_and_etcd_snapshots_can_be_extracted_with_the_standard_age_and_tar_too
         Ok(())
     };
     check("age-keygen -o key; age-keygen -y key", "age1")?;
-    server.done(&["backup", &path("backup"), "--key-file", &path("key")])?;
+    server.done(&["fleet", "backup", &path("backup"), "--key-file", &path("key")])?;
     check("age -d -i key backup | tar -x; cat state.json", "prod")?;
     check(
         "cd etcd-snapshots/prod; age -d -i identity.txt snapshot.tar.age | tar -xO etcd.db",
@@ -173,7 +173,7 @@ fn status_reports_a_cluster_that_has_had_no_etcd_snapshot_for_hours() -> Result<
     machine.set_clock(&clock);
     machine.paste(&line, "")?;
     fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
-    ensure!(fleet.run_ok(&["cluster", "describe", "prod"])?.contains("none yet"));
+    ensure!(fleet.run_ok(&["describe", "cluster", "prod"])?.contains("none yet"));
     clock.set(3_600)?;
     wait_for_json(voter, &LIST, "/items/0/servers", &json!(["1", "2"]))?;
 

@@ -37,7 +37,7 @@ fn check_shown(output: &Output, texts: &[&str]) -> Result<()> {
 }
 
 fn job_kinds(fleet: &Fleet) -> Result<Vec<String>> {
-    let jobs = fleet.json(&["job", "list"])?;
+    let jobs = fleet.json(&["get", "jobs"])?;
     Ok(jobs["items"]
         .as_array()
         .into_iter()
@@ -98,7 +98,7 @@ fn another_job_and_the_flag_each_end_a_trial_start_that_runs() -> Result<()> {
     machines[0].set_fault("TrialStart=hangs")?;
     let begin = |version: &str| {
         fleet.run_ok(&["cluster", "upgrade", "prod", "--to", version, "--yes", "--no-wait"])?;
-        fleet.wait_for_output(&["cluster", "describe", "prod"], &["prepare-update is running (trial-start)"]).map(drop)
+        fleet.wait_for_output(&["describe", "cluster", "prod"], &["prepare-update is running (trial-start)"]).map(drop)
     };
     begin("v1.36.3")?;
     fleet.run_ok(&["node", "inspect", "cp1"])?;

@@ -89,14 +89,14 @@ impl Upgrade {
         self.test.wait_for_progress()?;
         let (fleet, updated) = (&self.test.fleet, &self.busy[self.machines.len()]);
         updated.wait_log(LONG_TIMEOUT, &["step started", "UpdateKubelet"])?;
-        ensure!(fleet.json(&["operation", "describe", "op-1"])?["done"] != true, "the rollout has ended too early");
+        ensure!(fleet.json(&["describe", "operation", "op-1"])?["done"] != true, "the rollout has ended too early");
         Ok(())
     }
 
     /// Waits until the fleet's upgrade status contains `words`, or is empty if `words` is empty.
     fn waits_for(&self, words: &str) -> Result<()> {
         eventually(&format!("an upgrade that says {words:?}"), MEDIUM_TIMEOUT, || {
-            let listed = self.test.fleet.json(&["server", "list"]).map_err(|error| format!("{error:#}"))?;
+            let listed = self.test.fleet.json(&["get", "servers"]).map_err(|error| format!("{error:#}"))?;
             let message = listed["upgrade"].as_str().unwrap_or_default();
             if message.contains(words) && message.is_empty() == words.is_empty() {
                 Ok(())
@@ -145,7 +145,7 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
     let (earlier, later) = (upgrade.earlier.clone(), upgrade.later.clone());
     upgrade.replace_binary(0, &later)?;
     upgrade.waits_for("server 2, 3")?;
-    upgrade.test.fleet.wait_for_output(&["server", "list"], &["99.0.0"])?;
+    upgrade.test.fleet.wait_for_output(&["get", "servers"], &["99.0.0"])?;
     let (code, message) = upgrade.renews_a_token()?;
     ensure!(code != 0 && message.contains("until the upgrade of its servers is finished"), "{code}: {message}");
     upgrade.replace_binary(1, &later)?;
@@ -186,7 +186,7 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
 /// Checks that the old CLI works with the upgraded fleet.
 fn check_old_cli_works(fleet: &Fleet) -> Result<()> {
     let cli = old_binaries_dir().map_or(muster_tests::binaries()?.muster.clone(), |directory| directory.join("muster"));
-    for words in [&["status"][..], &["get", "nodes", "-o", "wide"], &["server", "list"], &["get", "clusters"]] {
+    for words in [&["status"][..], &["get", "nodes", "-o", "wide"], &["get", "servers"], &["get", "clusters"]] {
         let ran = Command::new(&cli).args(words).env("MUSTER_CONFIG", fleet.user_config()).output()?;
         ensure!(ran.status.success(), "muster {words:?}: {}", String::from_utf8_lossy(&ran.stderr));
     }
@@ -204,7 +204,7 @@ fn check_downgrade_is_refused(upgrade: &mut Upgrade) -> Result<()> {
     ensure!(server.wait_for_exit(LONG_TIMEOUT)? != 0, "it exited successfully");
     let log = server.log();
     let message = log.lines().last().unwrap_or_default();
-    ensure!(message.contains("install") && message.contains("muster server list"), "{message}");
+    ensure!(message.contains("install") && message.contains("muster get servers"), "{message}");
     server.forget_process();
     server.install(&later);
     server.start()?;

@@ -42,7 +42,7 @@ fn revoking_a_user_closes_their_open_watch_streams() -> Result<()> {
     ensure!(watched.stderr.contains("it was revoked") && after < REVOCATION_DELAY_MAX, "{after:?}: {watched:?}");
     let refused = server.muster(&["status", "--config", &ann])?;
     ensure!(refused.code != 0 && refused.stderr.contains("it was revoked"), "{refused:?}");
-    let listed = server.done(&["user", "list"])?;
+    let listed = server.done(&["get", "users"])?;
     ensure!(listed.contains("ann") && listed.contains("server-1") && listed.contains("admin"), "{listed}");
     Ok(())
 }
@@ -75,16 +75,16 @@ fn tampered_audit_export_is_detected_offline() -> Result<()> {
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     add(&server, "ann", "viewer")?;
     server.done(&["user", "revoke", "ann", "--yes"])?;
-    let listed = server.done(&["audit", "list"])?;
+    let listed = server.done(&["fleet", "audit", "list"])?;
     ensure!(listed.contains("CreateCluster") && listed.contains("RevokeUser"), "{listed}");
     let (export, edited) = (server.home().join("audit.jsonl"), server.home().join("edited.jsonl"));
-    let text = server.done(&["audit", "export"])?;
+    let text = server.done(&["fleet", "audit", "export"])?;
     fs::write(&export, &text)?;
     fs::write(&edited, text.replace("user ann", "user bob"))?;
     server.stop()?;
-    let whole = server.done(&["audit", "verify", &export.display().to_string()])?;
+    let whole = server.done(&["fleet", "audit", "verify", &export.display().to_string()])?;
     ensure!(whole.contains("intact") && whole.contains("signed by server 1"), "{whole}");
-    let refused = server.muster(&["audit", "verify", &edited.display().to_string()])?;
+    let refused = server.muster(&["fleet", "audit", "verify", &edited.display().to_string()])?;
     ensure!(refused.code != 0 && refused.stderr.contains("does not follow from the one before it"), "{refused:?}");
     Ok(())
 }
@@ -99,8 +99,8 @@ fn credentials_created_by_revoked_user_are_listed_and_revocable() -> Result<()> 
     let by = |config: &str, command: &[&str]| server.done(&[command, &["--config", config]].concat());
     by(&ann, &["user", "add", "bot", "--role", "admin", "--to", &at("bot")])?;
     by(&ann, &["server", "token", "create"])?;
-    by(&ann, &["join-command", "--cluster", "prod", "--node-name", "w9"])?;
-    by(&ann, &["backup", &at("backup"), "--key-file", &at("backup.key")])?;
+    by(&ann, &["node", "join-command", "--cluster", "prod", "--node-name", "w9"])?;
+    by(&ann, &["fleet", "backup", &at("backup"), "--key-file", &at("backup.key")])?;
     let token = by(&bot, &["token", "create", "--pool", "worker", "--quiet"])?;
     server.done(&["token", "create", "--pool", "worker"])?;
 
@@ -145,7 +145,7 @@ fn denied_calls_are_logged_once_with_user_and_rpc() -> Result<()> {
     let server = Server::bootstrap()?;
     let ann = add(&server, "ann", "viewer")?;
     for _ in 0..3 {
-        ensure!(server.muster(&["seal", "rotate", "--config", &ann])?.code == 8);
+        ensure!(server.muster(&["fleet", "seal", "rotate", "--config", &ann])?.code == 8);
     }
     server.done(&["user", "revoke", "ann", "--yes"])?;
     ensure!(server.muster(&["status", "--config", &ann])?.code == 8);

@@ -151,7 +151,7 @@ const fn default_hint(cause: Cause) -> &'static str {
              the clocks agree and the controller manager is running"
         }
         Cause::MalformedToken | Cause::MalformedPin | Cause::MalformedCertificateKey | Cause::PayloadUnreadable => {
-            "check that the agent and the servers run the same release; if they do, report this with `muster support`"
+            "check that the agent and the servers run the same release; if they do, report this with `muster fleet support`"
         }
         Cause::PinMismatch | Cause::ApiServerUntrusted => {
             "check that spec.kubernetes.endpoint leads to this cluster from this machine, and that a load balancer passes TLS through"

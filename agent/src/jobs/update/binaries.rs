@@ -84,7 +84,7 @@ impl Upgrade<'_> {
     pub(in crate::jobs) fn check_sources(&self) -> Result<(), JobResult> {
         let (version, architecture) = (&self.target.version, std::env::consts::ARCH);
         if self.uses_bundle() && self.file_of(KUBELET).is_err() {
-            let message = format!("there is no bundle {version} for {architecture}: run `muster bundle upload`");
+            let message = format!("there is no bundle {version} for {architecture}: run `muster fleet bundle upload`");
             return Err(failed(Cause::InvalidConfiguration, message));
         }
         let has = |part: &str| self.files().any(|file| is_runtime_file(file) && file.name.contains(part));

@@ -47,7 +47,7 @@ pub enum VerifyError {
     },
     /// The pinned public key belongs to a certificate that is not a root CA.
     #[error(
-        "the pinned key {expected} belongs to a certificate that is not self-signed; pin the fleet's root, as `muster pin` prints it"
+        "the pinned key {expected} belongs to a certificate that is not self-signed; pin the fleet's root, as `muster cluster ca-pin` prints it"
     )]
     PinOfNonRoot {
         /// The expected pin.
@@ -117,7 +117,7 @@ pub enum VerifyError {
     /// The certificate is valid, but its key differs from the one recorded for that server.
     #[error(
         "the certificate names server {server} but has another key than that server registered. This means that \
-         the fleet's CA key is compromised: run `muster ca rotate`"
+         the fleet's CA key is compromised: run `muster fleet ca rotate`"
     )]
     WrongKey {
         /// The server ID in the certificate.
@@ -175,7 +175,7 @@ fn mismatch(seen: &[Pin]) -> &'static str {
     if seen.is_empty() {
         return "this is not a Muster server. Check the port, and let proxies and load balancers pass TLS through";
     }
-    "either this is another fleet's server, or the pin is old: compare it with `muster pin` on a server. If the \
+    "either this is another fleet's server, or the pin is old: compare it with `muster cluster ca-pin` on a server. If the \
      pin is correct, the peer is another service, or a proxy that terminates TLS"
 }
 

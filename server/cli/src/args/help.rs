@@ -3,20 +3,20 @@
 //! Every new command needs an entry in [`GROUPS`] and a line in `examples.txt`. Tests enforce both
 //! and parse every example.
 
-use clap::{Command, CommandFactory as _};
+use clap::{Arg, Command, CommandFactory as _};
 
 use super::Cli;
 
 /// All visible commands, grouped and ordered as they appear in the help.
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Start", &["demo", "serve"]),
-    ("Clusters", &["cluster", "operation", "kubeconfig", "etcd", "lock"]),
-    ("Machines", &["node", "agent", "token", "snippet", "join-command", "job", "bundle", "os-image"]),
-    ("Inspect", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
-    ("Troubleshoot", &["doctor", "support"]),
-    ("Servers", &["server", "backup", "restore", "storage"]),
-    ("Access", &["login", "logout", "user", "issuer", "context", "audit", "seal", "ca"]),
-    ("Other", &["pin", "completion", "manual", "version", "help"]),
+    ("Try it", &["demo"]),
+    ("Clusters", &["cluster", "kubeconfig", "operation"]),
+    ("Machines", &["node", "token", "snippet"]),
+    ("Inspect", &["status", "get", "describe", "dashboard", "wait"]),
+    ("Troubleshoot", &["events", "logs", "doctor"]),
+    ("Muster itself", &["server", "fleet"]),
+    ("Access", &["login", "logout", "user", "context"]),
+    ("Other", &["completion", "version", "help"]),
 ];
 
 /// Example command lines, one per line and at most 78 columns wide. Each command's help shows the
@@ -34,7 +34,7 @@ Exit codes:               muster help exit-codes";
 /// --help` adds a description of each command.
 pub fn definition() -> Command {
     let command = with_examples().mut_args(|option| if option.is_global_set() { option.hide(true) } else { option });
-    let names = GROUPS.iter().map(|(title, names)| format!("{:<14}{}\n", format!("{title}:"), names.join(", ")));
+    let names = GROUPS.iter().map(|(title, names)| format!("{:<16}{}\n", format!("{title}:"), names.join(", ")));
     let described =
         GROUPS.iter().map(|(title, names)| format!("{title}:\n{}\n\n", render_command_list(&command, names)));
     let (short, long) =
@@ -45,7 +45,33 @@ pub fn definition() -> Command {
 
 /// Returns the clap command with examples and with global options visible, for man pages.
 pub(crate) fn with_examples() -> Command {
-    Cli::command().mut_subcommands(|command| add_examples(command, "muster"))
+    Cli::command().mut_subcommands(|command| {
+        let command = add_examples(command, "muster");
+        if matches!(command.get_name(), "cluster" | "kubeconfig") {
+            describe_cluster_argument(command)
+        } else {
+            command
+        }
+    })
+}
+
+/// Gives the argument that names an existing cluster the same name and help in all commands.
+fn describe_cluster_argument(command: Command) -> Command {
+    if matches!(command.get_name(), "create" | "import") {
+        return command;
+    }
+    let describe = |argument: Arg| {
+        if !argument.is_positional() || argument.get_id() != "name" {
+            return argument;
+        }
+        let help = if argument.is_required_set() {
+            "Cluster name or ID, here or as --cluster"
+        } else {
+            "Cluster name or ID, here or as --cluster; optional if there is only one cluster"
+        };
+        argument.value_name("CLUSTER").help(help)
+    };
+    command.mut_args(describe).mut_subcommands(describe_cluster_argument)
 }
 
 /// Returns the text of `muster help options`.
@@ -106,6 +132,7 @@ mod tests {
             assert!(grouped.contains(&name), "add {name:?} to GROUPS in server/cli/src/args/help.rs");
         }
         assert_eq!(grouped.len(), shown.len(), "GROUPS names a command twice, or one that does not exist");
+        assert!(all.get_subcommands().count() <= 24, "put the new command below an existing one");
     }
 
     #[test]
@@ -125,13 +152,49 @@ mod tests {
     }
 
     #[test]
+    fn every_cluster_command_takes_its_cluster_as_first_argument_or_as_option() {
+        let (mut checked, mut required) = (0, Vec::new());
+        for (path, command) in visible_subcommands(&definition(), "muster") {
+            let is_cluster = |argument: &Arg| argument.get_value_names().is_some_and(|names| names[0] == "CLUSTER");
+            let position = command.get_positionals().position(is_cluster);
+            let is_of_cluster = path == "muster kubeconfig" || path.starts_with("muster cluster ");
+            let needs_none = ["create", "import", "apply", "diff", "validate", "schema", "ca-pin"];
+            if !is_of_cluster || command.has_subcommands() || needs_none.contains(&command.get_name()) {
+                assert_eq!(position, None, "{path} must take a cluster only as --cluster");
+                continue;
+            }
+            assert_eq!(position, Some(0), "the first argument of {path} must be the cluster");
+            let mut arguments = EXAMPLES.lines().filter_map(|line| line.strip_prefix(&format!("{path} ")));
+            let arguments = arguments.find(|arguments| !arguments.starts_with('-')).expect(&path);
+            let mut words = arguments.split_whitespace().take_while(|word| !["|", ">", "#"].contains(word));
+            let (name, rest) = (words.next().unwrap(), words.collect::<Vec<_>>().join(" "));
+            let parsed =
+                |line: String| crate::args::parse(line.split_whitespace()).map(|it| format!("{:?}", it.command));
+            let as_argument = parsed(format!("{path} {name} {rest}")).unwrap();
+            // A command whose argument is absent reads the option itself.
+            let expected = [as_argument.replacen(&format!("Some({name:?})"), "None", 1), as_argument];
+            let as_option = parsed(format!("{path} {rest} --cluster {name}")).unwrap();
+            assert!(expected.contains(&as_option), "{path}: {as_option}");
+            assert!(parsed(format!("{path} {name} {rest} --cluster other")).is_err(), "{path} ignores --cluster");
+            if parsed(format!("{path} {rest}")).is_err() {
+                required.push(command.get_name().to_owned());
+            }
+            checked += 1;
+        }
+        assert!(checked > 20, "the rule is blind");
+        // These discard data, or have a second argument that could be mistaken for the cluster.
+        required.sort();
+        assert_eq!(required, ["accept-data", "delete", "export", "open", "pin", "remove", "restore", "unpin"]);
+    }
+
+    #[test]
     fn short_help_fits_on_one_screen_and_long_help_describes_each_command() {
         for line in ["muster", "muster -h"] {
             let short = help(line);
-            assert!(short.lines().count() < 24 && short.contains("\nMachines:     node, agent"), "{short}");
+            assert!(short.lines().count() < 24 && short.contains("\nMachines:       node, token"), "{short}");
         }
         let long = help("muster --help");
-        assert!(long.contains("\nTroubleshoot:\n  doctor   Diagnose problems"), "{long}");
+        assert!(long.contains("\nTroubleshoot:\n  events  List or watch"), "{long}");
     }
 
     #[test]
@@ -141,6 +204,6 @@ mod tests {
             assert!(!help.contains("--no-color") && help.contains("muster help options"), "{help}");
         }
         assert!(options().contains("--no-color") && options().contains("--timeout"), "{}", options());
-        assert!(help("muster serve -h").contains("--config"), "the command's own --config stays visible");
+        assert!(help("muster server run -h").contains("--config"), "the command's own --config stays visible");
     }
 }

@@ -1,5 +1,5 @@
-//! Arguments of commands that mostly run without a server: serve, demo, storage, pin,
-//! completion, manual, version and help.
+//! Arguments of commands that mostly run without a server: demo, fleet storage, completion, version
+//! and help.
 
 use std::path::PathBuf;
 
@@ -7,18 +7,6 @@ use clap::{Args, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use crate::backup::args::{StoppedArgs, StoppedBackupArgs};
-
-/// Arguments of `muster serve`.
-#[derive(Debug, Clone, Args)]
-pub struct ServeArgs {
-    /// Server configuration file [default: /etc/muster/server.toml, if it exists]
-    // Shares its clap ID with the global `--config`, and so overrides that option here.
-    #[arg(long, value_name = "FILE")]
-    pub config: Option<PathBuf>,
-    /// Print the effective configuration, including defaults, and exit
-    #[arg(long)]
-    pub print_config: bool,
-}
 
 /// Arguments of `muster demo`.
 #[derive(Debug, Clone, Args)]
@@ -69,18 +57,18 @@ pub enum Fault {
     MachinesRestart,
 }
 
-/// Subcommands of `muster storage`, which operate on a stopped server's data directory.
+/// Subcommands of `muster fleet storage`, which operate on a stopped server's data directory.
 #[derive(Debug, Clone, Subcommand)]
 pub enum StorageCommand {
     /// Back up a stopped server after permanent loss of quorum
     ///
-    /// Use this when `muster backup` fails because there is no leader.
+    /// Use this when `muster fleet backup` fails because there is no leader.
     Backup(StoppedBackupArgs),
     /// Make this server the fleet's only member after permanent loss of quorum
     ForceNewCluster(ForceNewClusterArgs),
 }
 
-/// Arguments of `muster storage force-new-cluster`.
+/// Arguments of `muster fleet storage force-new-cluster`.
 #[derive(Debug, Clone, Args)]
 pub struct ForceNewClusterArgs {
     /// The stopped server that becomes the fleet's only member.
@@ -89,14 +77,6 @@ pub struct ForceNewClusterArgs {
     /// Apply the change; without this flag the command is a dry run
     #[arg(long)]
     pub yes: bool,
-}
-
-/// Arguments of `muster pin`.
-#[derive(Debug, Args)]
-pub struct PinArgs {
-    /// PEM file with one or more certificates; - for standard input
-    #[arg(value_name = "FILE.crt")]
-    pub file: PathBuf,
 }
 
 /// Arguments of `muster completion`.
@@ -120,14 +100,6 @@ fn shell(text: &str) -> Result<Shell, String> {
     }
 }
 
-/// Arguments of `muster manual`.
-#[derive(Debug, Args)]
-pub struct ManualArgs {
-    /// Output directory; one page is written per command
-    #[arg(value_name = "DIR")]
-    pub directory: PathBuf,
-}
-
 /// Arguments of `muster version`.
 #[derive(Debug, Args)]
 pub struct VersionArgs {
@@ -142,4 +114,7 @@ pub struct HelpArgs {
     /// Command name, `options` or `exit-codes`
     #[arg(value_name = "COMMAND")]
     pub topic: Vec<String>,
+    /// Write the man pages of muster and muster-agent to this directory, one per command
+    #[arg(long, value_name = "DIR", conflicts_with = "topic")]
+    pub man_pages: Option<PathBuf>,
 }

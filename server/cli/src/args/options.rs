@@ -7,9 +7,9 @@ use std::ffi::{OsStr, OsString};
 use clap::{ArgMatches, FromArgMatches as _, ValueEnum as _, error::ErrorKind, parser::ValueSource};
 
 use super::{
-    AuditCommand, BackupCommand, BundleCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, Format,
-    GetArgs, JobCommand, Kind, LockCommand, NodeCommand, OperationCommand, Selection, ServerCommand, SnapshotCommand,
-    StorageCommand, Subject, TokenCommand, UserCommand, definition,
+    AuditCommand, BackupCommand, BundleCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, FleetCommand,
+    Format, GetArgs, Kind, NodeCommand, Selection, ServerCommand, SnapshotCommand, StorageCommand, Subject,
+    TokenCommand, UserCommand, definition, hints,
 };
 use crate::power::args::{MachineCommand, PowerCommand};
 
@@ -61,12 +61,37 @@ impl AcceptedOptions {
     }
 }
 
-/// Parses a command line whose first item is the binary name.
+/// Parses a command line whose first item is the binary name. A command that takes a cluster as its
+/// first argument also accepts it as `--cluster`.
 ///
 /// # Errors
 /// Returns any clap error, or a usage error for an empty value or an option that the command would
 /// ignore. Values from environment variables are never rejected, because they apply to all commands.
-pub fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Cli, clap::Error> {
+pub fn parse(line: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Cli, clap::Error> {
+    let line: Vec<OsString> = line.into_iter().map(Into::into).collect();
+    parse_exactly(&line).or_else(|error| match with_cluster_argument(&line).map(|line| parse_exactly(&line)) {
+        Some(Ok(cli)) => Ok(cli),
+        Some(Err(_)) | None => Err(hints::improve(error, &line)),
+    })
+}
+
+/// Returns `line` with the value of `--cluster` as the command's first argument, if the command takes
+/// its cluster there. clap cannot omit an argument that precedes others.
+fn with_cluster_argument(line: &[OsString]) -> Option<Vec<OsString>> {
+    let all = definition();
+    let matches = all.clone().ignore_errors(true).try_get_matches_from(line).ok()?;
+    let cluster = matches.try_get_one::<String>("cluster").ok()??;
+    let (mut command, mut own, mut position) = (&all, &matches, 0_usize);
+    while let Some((name, below)) = own.subcommand() {
+        position += 1 + line[position + 1..].iter().position(|word| word == name)?;
+        (command, own) = (command.find_subcommand(name)?, below);
+    }
+    let takes_cluster = *command.get_positionals().next()?.get_value_names()?.first()? == "CLUSTER";
+    let (before, after) = line.split_at(position + 1);
+    takes_cluster.then(|| [before, &[OsString::from(cluster)][..], after].concat())
+}
+
+fn parse_exactly(line: &[OsString]) -> Result<Cli, clap::Error> {
     let mut definition = definition();
     let matches = definition.try_get_matches_from_mut(line)?;
     let cli = Cli::from_arg_matches(&matches)?;
@@ -125,26 +150,10 @@ fn pinned(ca: &Option<String>) -> &'static [&'static str] {
 fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
     let client = |formats| accepts(CLIENT, formats);
     match command {
-        Command::Serve(_) => accepts(&["config"], TEXT),
         Command::Demo(args) if args.on_fleet => accepts(&["timeout", "config", "context", "server"], TEXT),
-        Command::Demo(_) | Command::Manual(_) => accepts(&["timeout"], TEXT),
-        Command::Storage(StorageCommand::Backup(_)) => accepts(CONFIGURED, DOCUMENT),
-        Command::Storage(StorageCommand::ForceNewCluster(_)) => accepts(HOST, TEXT),
-        Command::Restore(_) => accepts(CONFIGURED, TEXT),
-        Command::Backup(args) => match &args.command {
-            Some(BackupCommand::Key(args)) => accepts(pinned(&args.ca), TEXT),
-            Some(BackupCommand::List(args)) => accepts(pinned(&args.ca), DOCUMENT),
-            Some(BackupCommand::Verify(args)) => accepts(pinned(&args.open.ca), DOCUMENT),
-            Some(BackupCommand::Now) | None => client(DOCUMENT),
-        },
-        Command::Audit(AuditCommand::Export) => client(&[Format::Json]),
-        Command::Audit(AuditCommand::Verify(args)) => accepts(pinned(&args.ca), DOCUMENT),
-        Command::Audit(AuditCommand::List(_)) | Command::Seal(_) | Command::Ca(_) | Command::Snippet(_) => {
-            client(DOCUMENT)
-        }
-        Command::Bundle(BundleCommand::Create(_)) => accepts(LOCAL, DOCUMENT),
-        Command::Bundle(_) | Command::OsImage(_) => client(NAMED),
-        Command::Agent(_) => client(NAMED).cluster(true),
+        Command::Demo(_) => accepts(&["timeout"], TEXT),
+        Command::Help(args) if args.man_pages.is_some() => accepts(&["timeout"], TEXT),
+        Command::Fleet(command) => for_fleet(command),
         Command::Cluster(command) => for_cluster(command, chosen),
         Command::Kubeconfig(args) => {
             let formats = match (args.credential, args.print) {
@@ -154,43 +163,58 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
             };
             client(formats).cluster(cluster_option_agrees(args.name.as_deref(), chosen))
         }
-        Command::Etcd(command) => for_etcd(command, chosen),
-        Command::User(UserCommand::List) | Command::Issuer(_) => client(DOCUMENT),
         Command::User(UserCommand::Add(_) | UserCommand::Revoke(_)) => client(NAMED),
-        Command::User(UserCommand::Renew) => client(DOCUMENT),
+        Command::User(UserCommand::Renew) | Command::Snippet(_) => client(DOCUMENT),
         Command::Context(_) => accepts(CONFIGURED, NAMED),
         Command::Server(command) => for_server(command),
-        Command::JoinCommand(_) | Command::Token(TokenCommand::Create(_)) => client(DOCUMENT).cluster(true),
-        Command::Pin(_) => accepts(LOCAL, DOCUMENT),
+        Command::Token(TokenCommand::Create(_)) => client(DOCUMENT).cluster(true),
         Command::Token(TokenCommand::Revoke(_) | TokenCommand::Renew(_)) => client(NAMED),
-        Command::Get(args) | Command::Nodes(args) => for_get(args, chosen),
+        Command::Get(args) => for_get(args, chosen),
         Command::Describe(args) => client(NAMED).cluster(describes_in_cluster(args, chosen)),
         Command::Dashboard(args) if args.link => client(DOCUMENT),
         Command::Dashboard(_) | Command::Logout => accepts(CONNECTED, TEXT),
-        Command::Doctor(_) | Command::Support(_) | Command::Login(_) => accepts(CONNECTED, DOCUMENT),
+        Command::Doctor(_) | Command::Login(_) => accepts(CONNECTED, DOCUMENT),
         Command::Wait(args) => client(NAMED).cluster(match &args.subject {
             Subject::Fleet => false,
             Subject::Node(_) => true,
             Subject::Cluster(name) => cluster_option_agrees(Some(name), chosen),
         }),
-        Command::Events(_)
-        | Command::Logs(_)
-        | Command::Token(TokenCommand::List)
-        | Command::Job(JobCommand::List { .. })
-        | Command::Operation(OperationCommand::List)
-        | Command::Lock(LockCommand::List) => client(TABLE).cluster(true),
+        Command::Events(_) | Command::Logs(_) => client(TABLE).cluster(true),
         Command::Status(_) | Command::Operation(_) => client(NAMED),
-        Command::Node(command) => for_node(command, chosen),
-        Command::Lock(LockCommand::Release(_)) => client(NAMED).cluster(true),
+        Command::Node(command) => for_node(command),
         Command::Completion(_) | Command::Help(_) => accepts(LOCAL, TEXT),
         Command::Version(args) if args.client => accepts(LOCAL, DOCUMENT),
         Command::Version(_) => client(DOCUMENT),
     }
 }
 
+fn for_fleet(command: &FleetCommand) -> AcceptedOptions {
+    let client = |formats| accepts(CLIENT, formats);
+    match command {
+        FleetCommand::Storage(StorageCommand::Backup(_)) => accepts(CONFIGURED, DOCUMENT),
+        FleetCommand::Storage(StorageCommand::ForceNewCluster(_)) => accepts(HOST, TEXT),
+        FleetCommand::Restore(_) => accepts(CONFIGURED, TEXT),
+        FleetCommand::Backup(args) => match &args.command {
+            Some(BackupCommand::Key(args)) => accepts(pinned(&args.ca), TEXT),
+            Some(BackupCommand::List(args)) => accepts(pinned(&args.ca), DOCUMENT),
+            Some(BackupCommand::Verify(args)) => accepts(pinned(&args.open.ca), DOCUMENT),
+            Some(BackupCommand::Now) | None => client(DOCUMENT),
+        },
+        FleetCommand::Audit(AuditCommand::Export) => client(&[Format::Json]),
+        FleetCommand::Audit(AuditCommand::Verify(args)) => accepts(pinned(&args.ca), DOCUMENT),
+        FleetCommand::Audit(AuditCommand::List(_))
+        | FleetCommand::Seal(_)
+        | FleetCommand::Ca(_)
+        | FleetCommand::Issuer(_) => client(DOCUMENT),
+        FleetCommand::Bundle(BundleCommand::Create(_)) => accepts(LOCAL, DOCUMENT),
+        FleetCommand::Bundle(_) | FleetCommand::OsImage(_) => client(NAMED),
+        FleetCommand::Agent(_) => client(NAMED).cluster(true),
+        FleetCommand::Support(_) => accepts(CONNECTED, DOCUMENT),
+    }
+}
+
 fn for_etcd(command: &EtcdCommand, chosen: Option<&str>) -> AcceptedOptions {
     accepts(CLIENT, NAMED).cluster(match command {
-        EtcdCommand::List(args) => cluster_option_agrees(args.name.as_deref(), chosen),
         EtcdCommand::Defragment(args) => {
             let Selection { name, selector } = &args.change.clusters;
             selector.is_none() && cluster_option_agrees(name.as_deref(), chosen)
@@ -218,10 +242,13 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         ClusterCommand::Export { name } => {
             accepts(CLIENT, &[Format::Yaml]).cluster(cluster_option_agrees(name.as_deref(), chosen))
         }
-        ClusterCommand::Credentials(args) => named(&args.name, NAMED),
-        ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
-        ClusterCommand::List { .. } => accepts(CLIENT, TABLE),
-        ClusterCommand::Describe { name } | ClusterCommand::AcceptData { name, .. } => named(name, NAMED),
+        ClusterCommand::Credentials(args) => optional(&args.name),
+        ClusterCommand::Rbac { name, .. } => {
+            accepts(CLIENT, &[Format::Yaml]).cluster(cluster_option_agrees(name.as_deref(), chosen))
+        }
+        ClusterCommand::CaPin { .. } => accepts(LOCAL, DOCUMENT),
+        ClusterCommand::Etcd(command) => for_etcd(command, chosen),
+        ClusterCommand::AcceptData { name, .. } => named(name, NAMED),
         ClusterCommand::Convert(args) => optional(&args.name),
         ClusterCommand::Renew { name, .. } => optional(name),
         ClusterCommand::Pause(args) | ClusterCommand::Resume(args) => selected(&args.clusters, NAMED),
@@ -232,11 +259,10 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         ClusterCommand::Restore(args) => named(&args.name, NAMED),
         ClusterCommand::Delete(args) => named(&args.name, NAMED),
         ClusterCommand::Snapshot(SnapshotCommand::Take { change, .. }) => selected(&change.clusters, TABLE),
-        ClusterCommand::Snapshot(SnapshotCommand::List(clusters)) => selected(clusters, TABLE),
         ClusterCommand::Snapshot(SnapshotCommand::Pin { name, .. } | SnapshotCommand::Unpin { name, .. }) => {
             named(name, TABLE)
         }
-        ClusterCommand::Snapshot(SnapshotCommand::Drill { name, .. }) => named(name, NAMED),
+        ClusterCommand::Snapshot(SnapshotCommand::Drill { name, .. }) => optional(name),
         ClusterCommand::Snapshot(SnapshotCommand::Open { name, .. }) => named(name, NAMED),
         ClusterCommand::Snapshot(SnapshotCommand::Export { name, .. }) => named(name, NAMED),
     }
@@ -246,7 +272,7 @@ fn for_server(command: &ServerCommand) -> AcceptedOptions {
     match command {
         ServerCommand::Init(_) => accepts(&["timeout"], TEXT),
         ServerCommand::Join(_) => accepts(HOST, &[Format::Json]),
-        ServerCommand::List(_) => accepts(CLIENT, TABLE),
+        ServerCommand::Run(_) => accepts(&["config"], TEXT),
         ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishUpgrade(_) => accepts(CLIENT, DOCUMENT),
         ServerCommand::Snapshot => accepts(CLIENT, NAMED),
         ServerCommand::Approve(_)
@@ -256,7 +282,7 @@ fn for_server(command: &ServerCommand) -> AcceptedOptions {
     }
 }
 
-fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
+fn for_node(command: &NodeCommand) -> AcceptedOptions {
     /// The options of `muster node remove` that apply only if nodes are drained and reset.
     const REMOVAL_ONLY: &[&str] = &[
         "now",
@@ -271,8 +297,7 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
     ];
     let in_cluster = accepts(CLIENT, NAMED).cluster(true);
     match command {
-        NodeCommand::List(args) => for_get(args, chosen),
-        NodeCommand::Describe { .. } => in_cluster,
+        NodeCommand::JoinCommand(_) => accepts(CLIENT, DOCUMENT).cluster(true),
         NodeCommand::Inspect { .. } => accepts(CLIENT, TABLE).cluster(true),
         NodeCommand::Import(_) | NodeCommand::Machine(MachineCommand::Power(PowerCommand::Status { .. })) => {
             accepts(CLIENT, DOCUMENT).cluster(true)
@@ -290,6 +315,7 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
         | NodeCommand::Replace(_)
         | NodeCommand::Lock(_)
         | NodeCommand::WipeDisk(_)
+        | NodeCommand::ReleaseLock(_)
         | NodeCommand::Adopt(_) => in_cluster,
     }
 }
@@ -303,16 +329,15 @@ fn for_get(args: &GetArgs, chosen: Option<&str>) -> AcceptedOptions {
         Kind::Clusters => list.cluster(args.selector.is_none() && cluster_option_agrees(args.id.as_deref(), chosen)),
         Kind::Tokens => list.cluster(args.id.is_none()),
         Kind::Servers => list,
+        Kind::Operations => list.cluster(args.id.is_none()).ignoring(&["watch"]),
+        Kind::Snapshots => list.cluster(args.selector.is_none()).ignoring(&["watch"]),
+        Kind::Addons | Kind::EtcdMembers | Kind::Jobs => list.cluster(true).ignoring(&["watch"]),
+        Kind::Users | Kind::Issuers | Kind::Bundles | Kind::OsImages => list.ignoring(&["watch"]),
     }
 }
 
 /// Checks whether `muster describe` accepts `--cluster` with these arguments. `chosen` is that
-/// option's value. Returns `false` if the arguments name a server, or a cluster other than
-/// `chosen`.
+/// option's value.
 fn describes_in_cluster(args: &DescribeArgs, chosen: Option<&str>) -> bool {
-    match args.id.as_deref().map(|id| (args.kind.as_str(), id)).or_else(|| args.kind.split_once('/')) {
-        Some(("server" | "servers", _)) => false,
-        Some(("cluster" | "clusters", name)) => cluster_option_agrees(Some(name), chosen),
-        Some(_) | None => true,
-    }
+    args.resource().is_none_or(|(kind, id)| for_get(&GetArgs::one(kind, id), chosen).cluster)
 }

@@ -1,9 +1,10 @@
 //! Arguments of the read-only commands: status, describe, wait, events and logs.
 
-use clap::{Args, builder::PossibleValuesParser};
+use clap::{Args, ValueEnum as _, builder::PossibleValuesParser};
 use muster_model::{maintenance::label_selector::LabelSelector, unit_log::Unit};
 use strum::VariantArray as _;
 
+use crate::common_args::Kind;
 use crate::common_args::values::{self, Condition, Subject};
 use crate::selection::parse_selector;
 
@@ -18,7 +19,7 @@ pub struct StatusArgs {
 /// Arguments of `muster describe`.
 #[derive(Debug, Args)]
 pub struct DescribeArgs {
-    /// Node or cluster name, or a kind (node, cluster, server)
+    /// Node name, cluster name or operation ID, or any kind that `muster get` lists
     ///
     /// A node can also be selected by hostname, serial number or ID. To give both a kind and an ID,
     /// write `KIND ID` or `KIND/ID`.
@@ -27,6 +28,25 @@ pub struct DescribeArgs {
     /// Name, ID, or ID prefix of at least 8 characters; only if the first argument is a resource
     /// kind
     pub id: Option<String>,
+}
+
+impl DescribeArgs {
+    /// Returns the resource's kind and ID, or `None` if the arguments do not give both. The ID of an
+    /// operation implies its kind.
+    pub(crate) fn resource(&self) -> Option<(Kind, &str)> {
+        let (kind, id) = match (&self.id, self.kind.split_once('/')) {
+            (Some(id), None) => (self.kind.as_str(), id.as_str()),
+            (None, Some(both)) => both,
+            (None, None) if is_operation_id(&self.kind) => return Some((Kind::Operations, self.kind.as_str())),
+            (Some(_), Some(_)) | (None, None) => return None,
+        };
+        let kind = Kind::from_str(kind, false).ok()?;
+        (!id.is_empty()).then_some((kind, id))
+    }
+}
+
+fn is_operation_id(text: &str) -> bool {
+    text.strip_prefix("op-").is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
 /// Arguments of `muster wait`.

@@ -33,12 +33,14 @@ fn clap_definition_is_valid() {
 
 #[test]
 fn config_flag_selects_the_server_config_file_for_the_serve_and_storage_commands() {
-    let Command::Serve(args) = command("serve --config /etc/x.toml --print-config") else { panic!() };
+    let Command::Server(ServerCommand::Run(args)) = command("server run --config /etc/x.toml --print-config") else {
+        panic!()
+    };
     assert_eq!((args.config.unwrap().to_str(), args.print_config), (Some("/etc/x.toml"), true));
-    let Command::Serve(args) = command("serve") else { panic!() };
+    let Command::Server(ServerCommand::Run(args)) = command("server run") else { panic!() };
     assert_eq!((args.config, args.print_config), (None, false));
-    let Command::Storage(StorageCommand::ForceNewCluster(args)) =
-        command("storage force-new-cluster --config /etc/x.toml")
+    let Command::Fleet(FleetCommand::Storage(StorageCommand::ForceNewCluster(args))) =
+        command("fleet storage force-new-cluster --config /etc/x.toml")
     else {
         panic!()
     };
@@ -83,28 +85,28 @@ fn cluster_subcommands_parse() {
     check_refused("cluster apply", "--file");
     check_refused("cluster apply -f a --dry-run --new-tokens", "cannot be used with");
 
-    assert!(matches!(command("cluster list"), Command::Cluster(ClusterCommand::List { selector: None })));
     check_refused("cluster pause prod -l env=prod", "cannot be used with");
     check_refused("cluster upgrade -l env=prod prod --to v1.36.3", "cannot be used with");
     check_refused("cluster reboot -l =prod", "must be a label selector");
-    assert!(
-        matches!(command("cluster describe prod"), Command::Cluster(ClusterCommand::Describe { name }) if name == "prod")
-    );
     check_refused("cluster create prod --kubernetes v1.36.2", "--endpoint");
 }
 
 #[test]
 fn join_command_applies_defaults_and_parses_its_options() {
-    let Command::JoinCommand(args) = command("join-command") else { panic!() };
+    let Command::Node(NodeCommand::JoinCommand(args)) = command("node join-command") else { panic!() };
     assert_eq!((args.role.as_deref(), args.ttl), (None, Duration::from_secs(7200)));
-    let Command::JoinCommand(args) = command("join-command --role control-plane --ttl 30m --cluster prod") else {
+    let Command::Node(NodeCommand::JoinCommand(args)) =
+        command("node join-command --role control-plane --ttl 30m --cluster prod")
+    else {
         panic!()
     };
     assert_eq!((args.role.as_deref(), args.ttl), (Some("control-plane"), Duration::from_secs(1800)));
-    check_refused("join-command --role master", "control-plane");
-    let Command::JoinCommand(args) = command("join-command --discovery https") else { panic!() };
+    check_refused("node join-command --role master", "control-plane");
+    let Command::Node(NodeCommand::JoinCommand(args)) = command("node join-command --discovery https") else {
+        panic!()
+    };
     assert_eq!(args.discovery, "https");
-    check_refused("join-command --discovery http", "https-embedded");
+    check_refused("node join-command --discovery http", "https-embedded");
 }
 
 #[test]
@@ -119,7 +121,6 @@ fn token_subcommands_parse() {
     check_refused("token create --uses 0", "1..");
     check_refused("token create --selector colour=red", "board-serial");
 
-    assert!(matches!(command("token list"), Command::Token(TokenCommand::List)));
     assert!(
         matches!(command("token revoke ab -y"), Command::Token(TokenCommand::Revoke(args)) if args.yes && args.ids == ["ab"])
     );
@@ -152,6 +153,22 @@ fn get_command_accepts_singular_and_plural_resource_names() {
     assert!(!query.matches(&labels(&[("rack", "r1")])));
     check_refused("get machines", "possible values");
     check_refused("get nodes -l =x", "expected a label selector");
+}
+
+#[test]
+fn describe_command_accepts_every_kind_and_recognises_an_operation_by_its_id() {
+    let resource = |line: &str| {
+        let Command::Describe(args) = command(&format!("describe {line}")) else { panic!("{line}") };
+        args.resource().map(|(kind, id)| (kind, id.to_owned()))
+    };
+    for kind in <Kind as clap::ValueEnum>::value_variants() {
+        let plural = kind.to_string();
+        for line in [format!("{plural} x"), format!("{}/x", plural.trim_end_matches('s'))] {
+            assert_eq!(resource(&line), Some((*kind, "x".to_owned())), "{line}");
+        }
+    }
+    assert_eq!(resource("op-1"), Some((Kind::Operations, "op-1".to_owned())));
+    assert_eq!(resource("op-server"), None);
 }
 
 #[test]
@@ -270,7 +287,7 @@ fn server_subcommands_parse_and_do_not_conflict_with_the_global_server_option() 
         matches!(command("server transfer-leader"), Command::Server(ServerCommand::TransferLeader(args)) if args.id.is_none())
     );
     assert!(matches!(command("server snapshot"), Command::Server(ServerCommand::Snapshot)));
-    let Command::Server(ServerCommand::List(args)) = command("server list --stale --all") else { panic!() };
+    let Command::Get(args) = command("get servers --stale --all") else { panic!() };
     assert!(args.stale && args.all);
     let Command::Server(ServerCommand::Token(ServerTokenCommand::Create(args))) = command("server token create") else {
         panic!()
@@ -283,7 +300,9 @@ fn server_subcommands_parse_and_do_not_conflict_with_the_global_server_option() 
 
 #[test]
 fn arguments_of_the_informational_commands_are_parsed() {
-    assert!(matches!(command("pin ca.crt"), Command::Pin(args) if args.file.to_str() == Some("ca.crt")));
+    assert!(
+        matches!(command("cluster ca-pin ca.crt"), Command::Cluster(ClusterCommand::CaPin { file }) if file.to_str() == Some("ca.crt"))
+    );
     assert!(matches!(command("status"), Command::Status(_)));
     assert!(matches!(command("describe node 7f"), Command::Describe(args) if args.id.as_deref() == Some("7f")));
     assert!(matches!(command("version --client"), Command::Version(args) if args.client));
@@ -291,7 +310,7 @@ fn arguments_of_the_informational_commands_are_parsed() {
     for shell in ["bash", "zsh", "fish"] {
         assert!(matches!(command(&format!("completion {shell}")), Command::Completion(_)));
     }
-    assert!(matches!(command("manual man1"), Command::Manual(args) if args.directory.to_str() == Some("man1")));
+    assert!(matches!(command("help --man-pages man1"), Command::Help(args) if args.man_pages == Some("man1".into())));
     check_refused("completion tcsh", "one of bash, zsh, fish");
     let Command::Snippet(args) = command("snippet cloud-init --token-file t --role worker") else { panic!() };
     assert_eq!((args.kind, args.role.as_deref()), (SnippetKind::CloudInit, Some("worker")));
@@ -330,9 +349,9 @@ fn options_of_the_doctor_and_support_commands_are_parsed() {
     assert_eq!(cli.globals.config.unwrap().to_str(), Some("/c.toml"));
     let Command::Doctor(args) = cli.command else { panic!() };
     assert_eq!(args.settings.unwrap().to_str(), Some("/etc/x.toml"));
-    let Command::Support(args) = command("support a.tar.gz --log-file l") else { panic!() };
+    let Command::Fleet(FleetCommand::Support(args)) = command("fleet support a.tar.gz --log-file l") else { panic!() };
     assert_eq!((args.file.to_str(), args.log_file.is_some()), (Some("a.tar.gz"), true));
-    check_refused("support", "FILE");
+    check_refused("fleet support", "FILE");
 }
 
 #[test]

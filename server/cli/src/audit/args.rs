@@ -1,4 +1,4 @@
-//! Arguments of `muster audit`.
+//! Arguments of `muster fleet audit`.
 
 use std::path::PathBuf;
 
@@ -6,11 +6,10 @@ use clap::{Args, Subcommand};
 
 use crate::common_args::values;
 
-/// Subcommands of `muster audit`.
+/// Subcommands of `muster fleet audit`.
 #[derive(Debug, Subcommand)]
 pub enum AuditCommand {
     /// List audit records of user actions and issued secrets
-    #[command(visible_alias = "ls")]
     List(ListAuditArgs),
     /// Export the whole audit log as JSON Lines, ending with a line signed by a server
     Export,
@@ -18,7 +17,7 @@ pub enum AuditCommand {
     Verify(VerifyAuditArgs),
 }
 
-/// Arguments of `muster audit list`.
+/// Arguments of `muster fleet audit list`.
 #[derive(Debug, Args)]
 pub struct ListAuditArgs {
     /// Start time: a duration such as 90d, or a UTC time (2026-12-01, 2026-12-01T08:00)
@@ -26,7 +25,7 @@ pub struct ListAuditArgs {
     pub since: values::Since,
 }
 
-/// Arguments of `muster audit verify`.
+/// Arguments of `muster fleet audit verify`.
 #[derive(Debug, Args)]
 pub struct VerifyAuditArgs {
     /// Exported audit log; - for standard input

@@ -1,10 +1,10 @@
-//! Arguments of `muster backup` and `muster restore`.
+//! Arguments of `muster fleet backup` and `muster fleet restore`.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-/// Arguments of `muster backup`.
+/// Arguments of `muster fleet backup`.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct BackupArgs {
@@ -22,7 +22,7 @@ pub struct BackupArgs {
     pub key: BackupKeyArgs,
 }
 
-/// Subcommands of `muster backup`.
+/// Subcommands of `muster fleet backup`.
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
     /// Create a backup key file that records the fleet's pin, and print its public key
@@ -38,7 +38,7 @@ pub enum BackupCommand {
     Verify(VerifyBackupArgs),
 }
 
-/// Arguments of `muster backup key`.
+/// Arguments of `muster fleet backup key`.
 #[derive(Debug, Args)]
 pub struct CreateBackupKeyArgs {
     /// age identity file to create or update
@@ -52,7 +52,7 @@ pub struct CreateBackupKeyArgs {
     pub replace_pin: bool,
 }
 
-/// Arguments of `muster backup list`.
+/// Arguments of `muster fleet backup list`.
 #[derive(Debug, Args)]
 pub struct ListBackupsArgs {
     /// Directory, or s3://BUCKET/PREFIX?endpoint=URL&region=REGION
@@ -69,7 +69,7 @@ pub struct ListBackupsArgs {
     pub s3: S3Args,
 }
 
-/// Arguments of `muster backup verify`.
+/// Arguments of `muster fleet backup verify`.
 #[derive(Debug, Args)]
 pub struct VerifyBackupArgs {
     /// Backup file, or a directory or S3 URL whose newest backup is verified
@@ -89,7 +89,7 @@ pub struct OpenBackupArgs {
     /// Pin of the root CA that signed the backup, sha256:… [default: the key file's pin, or else the context's]
     #[arg(long, value_name = "PIN")]
     pub ca: Option<String>,
-    /// Name from `muster backup list` of the backup to use instead of the newest
+    /// Name from `muster fleet backup list` of the backup to use instead of the newest
     #[arg(long, value_name = "NAME")]
     pub backup: Option<String>,
     /// The access to S3.
@@ -119,7 +119,7 @@ pub struct BackupKeyArgs {
     pub passphrase_file: Option<PathBuf>,
 }
 
-/// Arguments of `muster restore`.
+/// Arguments of `muster fleet restore`.
 #[derive(Debug, Clone, Args)]
 pub struct RestoreArgs {
     /// Backup file, or a directory or S3 URL whose newest backup is restored
@@ -149,7 +149,7 @@ pub struct StoppedArgs {
     pub data_dir: Option<PathBuf>,
 }
 
-/// Arguments of `muster storage backup`.
+/// Arguments of `muster fleet storage backup`.
 #[derive(Debug, Clone, Args)]
 pub struct StoppedBackupArgs {
     /// Backup file to create; an existing file is never overwritten

@@ -41,7 +41,7 @@ impl BackupFixture {
         let line = line.replace("KEY", &self.path("key").display().to_string());
         let line = line.replace("WORDS", &self.path("words").display().to_string());
         let cli = <Cli as clap::Parser>::try_parse_from(std::iter::once("muster").chain(line.split(' '))).unwrap();
-        let Command::Backup(args) = cli.command else { panic!("{line}") };
+        let Command::Fleet(crate::args::FleetCommand::Backup(args)) = cli.command else { panic!("{line}") };
         args
     }
 
@@ -99,7 +99,7 @@ fn mk_world(backup: fn(&str) -> Vec<BackupPart>) -> World {
 #[tokio::test]
 async fn backup_is_readable_only_by_its_owner_and_verifies_with_its_key() {
     let fixture = BackupFixture::new();
-    let (outcome, written, fake) = fixture.run("backup FILE --key-file KEY", mk_world(parts)).await;
+    let (outcome, written, fake) = fixture.run("fleet backup FILE --key-file KEY", mk_world(parts)).await;
     assert_eq!(outcome, Ok(Exit::Done));
     assert_eq!(fake.world().changes, ["take-backup"]);
     assert_eq!(fixture.names(), ["fleet.muster", "key"]);
@@ -107,7 +107,7 @@ async fn backup_is_readable_only_by_its_owner_and_verifies_with_its_key() {
     assert!(written.out().contains("written; fleet fleet at 2026-11-22T00:00:00Z (log entry 42"), "{}", written.out());
     assert!(written.err().contains("cannot be decrypted without this key"), "{}", written.err());
     assert_eq!(BackupKey::recorded_pin(&fixture.path("key")).unwrap(), Some(root_pin()));
-    let (outcome, written) = fixture.verify("backup verify FILE --key-file KEY").await;
+    let (outcome, written) = fixture.verify("fleet backup verify FILE --key-file KEY").await;
     assert_eq!(outcome, Ok(Exit::Done));
     assert!(written.out().contains("and decrypted: 1 clusters, 0 nodes, 6 secrets"), "{}", written.out());
 }
@@ -117,10 +117,10 @@ async fn backup_is_readable_only_by_its_owner_and_verifies_with_its_key() {
 async fn passphrase_is_read_from_file_stdin_or_prompt() {
     let fixture = BackupFixture::new();
     fixture.write_passphrase("correct horse battery\nsecond line");
-    fixture.run("backup FILE --passphrase-file WORDS", mk_world(parts)).await.0.unwrap();
-    assert_eq!(fixture.verify("backup verify FILE --passphrase-file WORDS").await.0, Ok(Exit::Done));
+    fixture.run("fleet backup FILE --passphrase-file WORDS", mk_world(parts)).await.0.unwrap();
+    assert_eq!(fixture.verify("fleet backup verify FILE --passphrase-file WORDS").await.0, Ok(Exit::Done));
     fixture.write_passphrase("incorrect horse battery");
-    let failure = fixture.verify("backup verify FILE --passphrase-file WORDS").await.0.unwrap_err();
+    let failure = fixture.verify("fleet backup verify FILE --passphrase-file WORDS").await.0.unwrap_err();
     assert_eq!(failure.exit, Exit::Invalid);
     assert!(failure.message.contains("another key file or passphrase"), "{failure}");
     let (mut console, _) = mk_terminal("correct horse battery\n");
@@ -154,7 +154,7 @@ async fn new_passphrase_requires_confirmation_and_minimum_length() {
 async fn existing_file_is_never_overwritten() {
     let fixture = BackupFixture::new();
     std::fs::write(fixture.backup(), "precious").unwrap();
-    let (outcome, _, fake) = fixture.run("backup FILE --key-file KEY", mk_world(parts)).await;
+    let (outcome, _, fake) = fixture.run("fleet backup FILE --key-file KEY", mk_world(parts)).await;
     assert_eq!(outcome.unwrap_err().exit, Exit::Conflict);
     assert_eq!(fake.world().calls, 0);
     assert_eq!(std::fs::read(fixture.backup()).unwrap(), b"precious");
@@ -165,7 +165,7 @@ async fn existing_file_is_never_overwritten() {
 async fn incomplete_backup_leaves_no_files() {
     for broken in [parts_cut_short, parts_for_wrong_key, |_: &str| Vec::new()] {
         let fixture = BackupFixture::new();
-        let (outcome, _, _) = fixture.run("backup FILE --key-file KEY", mk_world(broken)).await;
+        let (outcome, _, _) = fixture.run("fleet backup FILE --key-file KEY", mk_world(broken)).await;
         let failure = outcome.unwrap_err();
         assert_eq!(failure.exit, Exit::Failed);
         assert!(failure.message.starts_with("backup failed"), "{failure}");
@@ -176,11 +176,11 @@ async fn incomplete_backup_leaves_no_files() {
 #[tokio::test]
 async fn backup_verification_distinguishes_corrupt_truncated_forged_and_unrelated_files() {
     let fixture = BackupFixture::new();
-    fixture.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
+    fixture.run("fleet backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
     let whole = std::fs::read(fixture.backup()).unwrap();
     let says = async |bytes: &[u8], says: &str| {
         std::fs::write(fixture.backup(), bytes).unwrap();
-        let failure = fixture.verify("backup verify FILE --key-file KEY").await.0.unwrap_err();
+        let failure = fixture.verify("fleet backup verify FILE --key-file KEY").await.0.unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
         assert!(failure.message.contains(says), "{failure}");
     };
@@ -194,7 +194,7 @@ async fn backup_verification_distinguishes_corrupt_truncated_forged_and_unrelate
         .await;
     says(b"PK\x03\x04 something else", "not a Muster backup").await;
     std::fs::remove_file(fixture.backup()).unwrap();
-    assert_eq!(fixture.verify("backup verify FILE --key-file KEY").await.0.unwrap_err().exit, Exit::Conflict);
+    assert_eq!(fixture.verify("fleet backup verify FILE --key-file KEY").await.0.unwrap_err().exit, Exit::Conflict);
 }
 
 #[test]
@@ -205,10 +205,10 @@ fn key_command_keeps_the_key_and_replaces_another_pin_only_on_request() {
         let Some(BackupCommand::Key(args)) = fixture.args(line).command else { panic!("{line}") };
         key::create(&args, pin, &mut console).map(|_| written.out())
     };
-    let recipient = create("backup key KEY", root_pin()).unwrap();
+    let recipient = create("fleet backup key KEY", root_pin()).unwrap();
     assert!(recipient.trim().parse::<Recipient>().is_ok(), "{recipient}");
-    assert_eq!(create("backup key KEY", rotated).unwrap_err().exit, Exit::Conflict);
+    assert_eq!(create("fleet backup key KEY", rotated).unwrap_err().exit, Exit::Conflict);
     assert_eq!(BackupKey::recorded_pin(&fixture.path("key")).unwrap(), Some(root_pin()));
-    assert_eq!(create("backup key KEY --replace-pin", rotated).unwrap(), recipient);
+    assert_eq!(create("fleet backup key KEY --replace-pin", rotated).unwrap(), recipient);
     assert_eq!(BackupKey::recorded_pin(&fixture.path("key")).unwrap(), Some(rotated));
 }

@@ -1,4 +1,4 @@
-//! `muster bundle create`: downloads the binaries and container images of one Kubernetes version, and
+//! `muster fleet bundle create`: downloads the binaries and container images of one Kubernetes version, and
 //! writes them to one file. See [`muster_model::artifact`] for the format.
 
 mod cache;
@@ -37,7 +37,7 @@ const COMPRESSION_LEVEL: i32 = 9;
 /// 128 MiB is the most that decoders accept by default.
 const ARCHIVE_WINDOW_LOG: u32 = 27;
 
-/// The arguments of `muster bundle create`.
+/// The arguments of `muster fleet bundle create`.
 #[derive(Debug, Clone, clap::Args)]
 #[group(id = "BundleCreateArgs")]
 pub struct Args {
@@ -294,7 +294,7 @@ fn report(
         [table, image_table].map(|table| table.render_within(console.table_width(), console.has_colour()));
     let text = format!("{}\n\n{}\n\nCreated {file}\nSHA-256: {sha256}", files.trim_end(), images.trim_end());
     console.print_result("BundleFile", &created, &file, &text)?;
-    console.next(&format!("muster bundle upload {file}"));
+    console.next(&format!("muster fleet bundle upload {file}"));
     Ok(())
 }
 

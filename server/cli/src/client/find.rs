@@ -141,7 +141,7 @@ impl Session {
         found
             .into_iter()
             .find(|server| server.id == id)
-            .ok_or_else(|| Failure::not_found(format!("no server {id}")).with_next("muster server list"))
+            .ok_or_else(|| Failure::not_found(format!("no server {id}")).with_next("muster get servers"))
     }
 
     /// Finds a server by a user-supplied ID. Ignores a leading `server/`.
@@ -152,7 +152,7 @@ impl Session {
         match text.strip_prefix("server/").unwrap_or(text).parse() {
             Ok(id) => self.server_by_id(id).await,
             Err(_) => Err(Failure::new(Exit::Usage, format!("invalid server id {text:?}: expected a number"))
-                .with_next("muster server list")),
+                .with_next("muster get servers")),
         }
     }
 

@@ -37,7 +37,7 @@ impl ResponseMetadata {
         };
         Some(format!(
             "as of {age}: no quorum of servers is reachable, so this data may be stale and changes are not \
-             possible. Next: muster server list --stale"
+             possible. Next: muster get servers --stale"
         ))
     }
 }

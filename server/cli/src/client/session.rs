@@ -364,7 +364,7 @@ async fn plaintext(server: &Uri) -> Result<Channel, Failure> {
 
 /// Combines the failures of all servers into one.
 fn unreachable(mut failures: Vec<Failure>) -> Failure {
-    let next = "check that `muster serve` is running there, that a quorum of servers is up, and that no firewall blocks \
+    let next = "check that `muster server run` is running there, that a quorum of servers is up, and that no firewall blocks \
          the port. To use another voter, pass --server https://HOST:9445 or run `muster` on its host";
     let failure = if failures.len() == 1 {
         failures.remove(0)

@@ -188,7 +188,7 @@ async fn error_lists_each_server_when_all_fail() {
         assert!(failure.message.contains(url.trim_start_matches("https://")), "{failure}");
     }
     assert!(failure.message.contains("refused"), "{failure}");
-    assert!(failure.next.unwrap().contains("muster serve"));
+    assert!(failure.next.unwrap().contains("muster server run"));
 }
 
 #[tokio::test]

@@ -1,15 +1,15 @@
-//! Arguments of `muster cluster` and `muster join-command`.
+//! Arguments of `muster cluster`.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use muster_kubeadm::controller_rbac::Subject;
-use muster_model::{Admission, CsrApproval, maintenance::label_selector::LabelSelector};
+use muster_model::{Admission, CsrApproval};
 
 use crate::common_args::values;
 use crate::etcd_backup::args::SnapshotCommand;
-use crate::selection::{ChangeArgs, parse_selector};
+use crate::selection::ChangeArgs;
 
 /// Subcommands of `muster cluster`.
 #[derive(Debug, Subcommand)]
@@ -66,25 +66,14 @@ pub enum ClusterCommand {
     ///
     /// Pipe the output to `kubectl apply -f -`.
     Rbac {
-        /// Cluster name or ID
-        name: String,
+        /// Cluster name or ID; optional if there is only one cluster
+        name: Option<String>,
         /// Also print least-privilege RBAC for the user that Muster connects as
         ///
         /// Includes an admission policy that restricts this user to what Muster needs. Specify the
         /// user as user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME.
         #[arg(long, value_name = "WHO")]
         link: Option<Subject>,
-    },
-    /// List clusters
-    List {
-        /// Select clusters by their labels, e.g. env=staging
-        #[arg(short = 'l', long, value_name = "LABELS", value_parser = parse_selector)]
-        selector: Option<LabelSelector>,
-    },
-    /// Show details of a cluster
-    Describe {
-        /// Cluster name or ID
-        name: String,
     },
     /// Renew all control-plane certificates now, one node at a time, and wait
     Renew {
@@ -126,7 +115,7 @@ pub enum ClusterCommand {
     Resume(ChangeArgs),
     /// Delete a cluster's node records, tokens, CA keys and etcd snapshots; its machines are unchanged
     Delete(DeleteClusterArgs),
-    /// Take, list, pin and export etcd snapshots; Muster takes one every hour
+    /// Back up a cluster: take, verify, open, pin and export etcd snapshots; Muster takes one every hour
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
     /// Restore a cluster that has lost etcd quorum, or return it to an earlier snapshot
@@ -146,6 +135,15 @@ pub enum ClusterCommand {
         /// Skip the confirmation prompt
         #[arg(short, long)]
         yes: bool,
+    },
+    /// Defragment a cluster's etcd, or remove a member
+    #[command(subcommand)]
+    Etcd(crate::etcd::args::EtcdCommand),
+    /// Print the kubeadm CA pin (sha256:…) of each certificate in a file
+    CaPin {
+        /// PEM file with one or more certificates; - for standard input
+        #[arg(value_name = "FILE.crt")]
+        file: PathBuf,
     },
 }
 
@@ -254,8 +252,8 @@ pub struct ImportArgs {
 /// Arguments of `muster cluster credentials`.
 #[derive(Debug, Args)]
 pub struct CredentialsArgs {
-    /// Cluster name or ID
-    pub name: String,
+    /// Cluster name or ID; optional if there is only one cluster
+    pub name: Option<String>,
     /// New kubeconfig with inline credentials; - for standard input
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: PathBuf,
@@ -314,28 +312,4 @@ pub struct DiffArgs {
     /// The directories with the files that the cluster file names.
     #[command(flatten)]
     pub dirs: super::sources::SourceDirs,
-}
-
-/// Arguments of `muster join-command`.
-#[derive(Debug, Args)]
-pub struct JoinCommandArgs {
-    /// Node role [default: the node's role in the cluster file, otherwise worker]
-    #[arg(long, value_parser = ["worker", "control-plane"])]
-    pub role: Option<String>,
-    /// Name of the joining node; Muster approves a CSR for this name only
-    #[arg(long, value_name = "NAME")]
-    pub node_name: Option<String>,
-    /// How the machine discovers the cluster
-    ///
-    /// `token` uses the cluster-info ConfigMap. `https` and `https-embedded` use a discovery file
-    /// served by Muster (see `[discovery]` in the server configuration). `https` passes the token
-    /// separately, and `https-embedded` embeds it in the URL.
-    #[arg(long, default_value = "token", value_parser = ["token", "https", "https-embedded"])]
-    pub discovery: String,
-    /// Lifetime of the join command
-    #[arg(long, default_value = "2h", value_parser = values::duration, value_name = "DURATION")]
-    pub ttl: Duration,
-    /// Write the command to this new file (mode 0600) instead of printing it
-    #[arg(long, value_name = "FILE")]
-    pub to: Option<std::path::PathBuf>,
 }

@@ -64,7 +64,7 @@ fn deletion_summary(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> Stri
     let name = plain(&show::cluster_name(cluster));
     let mut text = format!(
         "Deleting cluster {name} removes the records of {} nodes ({ready} of them Ready), {live} live tokens, and \
-         its CA keys. Only a fleet backup (`muster backup`) can restore them.\nIts machines and their workloads are \
+         its CA keys. Only a fleet backup (`muster fleet backup`) can restore them.\nIts machines and their workloads are \
          not changed.",
         nodes.len(),
     );

@@ -143,13 +143,18 @@ pub(crate) fn print_cluster_file(path: &Path, name: Option<String>, console: &mu
 /// Replaces the kubeconfig of an imported cluster (`muster cluster credentials`).
 pub(super) async fn replace_credentials(
     args: &CredentialsArgs,
+    chosen: Option<&str>,
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
     let kubeconfig = read_kubeconfig(&args.kubeconfig, console)?;
+    let cluster = match args.name.as_deref().or(chosen) {
+        Some(name) => name.to_owned(),
+        None => session.chosen_cluster(None).await?.id,
+    };
     let request = SetClusterCredentialsRequest {
         request_id: request_id(),
-        cluster: args.name.clone(),
+        cluster,
         kubeconfig: kubeconfig.render().expose().to_owned(),
     };
     let bar = console.spinner("inspecting the cluster");
@@ -160,7 +165,7 @@ pub(super) async fn replace_credentials(
     let message = format!("cluster/{name} has new credentials");
     console.print_result("Cluster", &cluster, &format!("cluster/{name}"), &message)?;
     warn(&cluster, console);
-    console.next(&format!("muster cluster describe {name}"));
+    console.next(&format!("muster describe cluster {name}"));
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! Formatting of clusters.
 
+pub(crate) mod addon;
 pub(crate) mod pool;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -12,12 +12,12 @@ use crate::show;
 use muster_kubeadm::controller_rbac;
 
 pub(crate) async fn run(
-    name: &str,
+    name: Option<&str>,
     link: Option<&Subject>,
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let cluster = session.cluster(name).await?;
+    let cluster = session.chosen_cluster(name).await?;
     console.data(&manifests(&cluster, link)?)
 }
 

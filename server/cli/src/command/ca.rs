@@ -1,4 +1,4 @@
-//! `muster ca`: shows and rotates the fleet's root and intermediate CAs.
+//! `muster fleet ca`: shows and rotates the fleet's root and intermediate CAs.
 
 use muster_proto::admin::v1::{CaStatus, FinishCaRotationRequest, GetCaStatusRequest, Grant, RotateCaRequest};
 
@@ -21,8 +21,8 @@ pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Co
             show(&now, console)?;
             console.next(
                 "update the pin in your boot configuration (muster snippet); have every user run any muster \
-                 command, because Muster cannot track their certificates; muster ca status shows which \
-                 servers and machines still use the old CA; then: muster ca finish",
+                 command, because Muster cannot track their certificates; muster fleet ca status shows which \
+                 servers and machines still use the old CA; then: muster fleet ca finish",
             );
         }
         CaCommand::Finish(args) => {
@@ -45,7 +45,7 @@ pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Co
             warn_about_lost_access(&before, console);
             console
                 .info("Create a new backup: earlier backups restore the old root CA, which machines no longer trust.");
-            console.info("Record the new pin in your backup key file: muster backup key FILE --replace-pin");
+            console.info("Record the new pin in your backup key file: muster fleet backup key FILE --replace-pin");
             console.next("after a compromise, remove what you do not recognise in the list, and replace each secret");
         }
     }

@@ -97,11 +97,12 @@ impl NameCompletion {
         }
         let has = |id: &str, is: &dyn Fn(&str) -> bool| last_value(own, id).is_some_and(is);
         let argument = own.ids().map(clap::Id::as_str).find(|id| has(id, &|value| value == CURSOR))?;
+        let operations = argument == "operation" || (argument == "id" && has("kind", &|kind| kind.starts_with("op")));
         let (nodes, clusters) = match (path.as_slice(), argument) {
             (["cluster", "create" | "import"], _) => return None,
-            (_, "operation") => (None, None),
+            _ if operations => (None, None),
             (_, "node" | "nodes") => (Some(""), None),
-            (_, "cluster") | (["cluster" | "etcd" | "kubeconfig", ..], "name") => (None, Some("")),
+            (_, "cluster") | (["cluster" | "kubeconfig", ..], "name") => (None, Some("")),
             (["wait"], "subject") => (Some("node/"), Some("cluster/")),
             (["describe"], "kind") if typed.contains('/') => (Some("node/"), Some("cluster/")),
             (["describe"], "kind") => (Some(""), Some("")),
@@ -109,13 +110,7 @@ impl NameCompletion {
             (_, "id") if has("kind", &|kind| kind.starts_with("cluster")) => (None, Some("")),
             _ => return None,
         };
-        Some(Self {
-            nodes,
-            clusters,
-            operations: argument == "operation",
-            typed: typed.to_owned(),
-            globals: globals_of(before)?,
-        })
+        Some(Self { nodes, clusters, operations, typed: typed.to_owned(), globals: globals_of(before)? })
     }
 
     /// Returns the names that start with the typed prefix. Unnamed machines are listed by ID.

@@ -1,19 +1,18 @@
 //! `muster describe`: shows a resource's fields, conditions, recent events and suggested next step.
 
+use clap::ValueEnum as _;
 use muster_proto::admin::v1::{Cluster, ListEventsRequest, ListNodesRequest, Node, Server};
 
-use crate::args::{DescribeArgs, Subject};
+use crate::args::{DescribeArgs, GetArgs, Kind};
 use crate::client::Session;
 use crate::cluster::output::describe_cluster;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::node::output::describe_node;
+use crate::operation;
 use crate::server::output::{server_fields, server_name};
 use crate::show::{self, render_description};
 
-/// The resource kinds that `muster describe` recognises. A single argument that matches one of them
-/// is treated as a kind, not as a resource name.
-const KINDS: [&str; 6] = ["node", "nodes", "cluster", "clusters", "server", "servers"];
 /// Maximum number of matching resources to list when a name is ambiguous. Thousands of machines can
 /// report the same hostname.
 const CANDIDATES_MAX: usize = 20;
@@ -24,26 +23,35 @@ pub(crate) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    if args.id.is_none() && !args.kind.contains('/') && !KINDS.contains(&args.kind.as_str()) {
-        return describe_any(&args.kind, session, cluster, console).await.map(|()| Exit::Done);
-    }
-    if let Some(id) = server_named(args) {
-        let server = session.server_named(id).await?;
-        describe_server(&server, session, console).await?;
-        return Ok(Exit::Done);
-    }
-    match subject(args)? {
-        Subject::Fleet => return super::status::run(None, session, console).await,
-        Subject::Node(id) => {
-            let node = session.node(&id, cluster).await?;
-            describe_node(&node, session, console).await?;
+    match args.resource() {
+        Some((Kind::Nodes, id)) => describe_node(&session.node(id, cluster).await?, session, console).await?,
+        Some((Kind::Clusters, name)) => describe_cluster(&session.cluster(name).await?, session, console).await?,
+        Some((Kind::Servers, id)) => describe_server(&session.server_named(id).await?, session, console).await?,
+        Some((Kind::Operations, id)) => operation::describe(id, session, console).await?,
+        Some((kind, id)) => {
+            let args = GetArgs { details: console.is_human_readable(), ..GetArgs::one(kind, id) };
+            return Box::pin(super::get::run(&args, session, cluster, console)).await;
         }
-        Subject::Cluster(name) => {
-            let cluster = session.cluster(&name).await?;
-            describe_cluster(&cluster, session, console).await?;
+        None => {
+            check_is_name(args)?;
+            describe_any(&args.kind, session, cluster, console).await?;
         }
     }
     Ok(Exit::Done)
+}
+
+/// Checks that arguments which do not give a kind and an ID are a single name.
+fn check_is_name(DescribeArgs { kind: first, id }: &DescribeArgs) -> Result<(), Failure> {
+    let word = first.split_once('/').map_or(first.as_str(), |(kind, _)| kind);
+    let (problem, next) = match Kind::from_str(word, false) {
+        _ if id.is_some() && word != first => {
+            (format!("{first:?} already includes an id; remove the extra argument"), "muster help describe".to_owned())
+        }
+        Ok(kind) => (format!("{word} needs an id: use {word}/ID"), format!("muster get {kind}")),
+        Err(_) if id.is_none() && word == first => return Ok(()),
+        Err(_) => (format!("unknown kind {word:?}"), "muster help get".to_owned()),
+    };
+    Err(Failure::new(Exit::Usage, problem).with_next(next))
 }
 
 /// Describes the cluster or machine that uniquely matches `text`.
@@ -83,29 +91,8 @@ fn ambiguous_name_error(text: &str, clusters: &[Cluster], nodes: &[Node]) -> Fai
         .with_next("muster describe, with one of these")
 }
 
-/// Returns the server ID if the arguments name a server. Servers are not a [`Subject`], because
-/// `wait` does not support them.
-fn server_named(args: &DescribeArgs) -> Option<&str> {
-    let (kind, id) = match (&args.id, args.kind.split_once('/')) {
-        (Some(id), None) => (args.kind.as_str(), id.as_str()),
-        (None, Some(both)) => both,
-        (Some(_), Some(_)) | (None, None) => return None,
-    };
-    matches!(kind, "server" | "servers").then_some(id)
-}
-
 async fn describe_server(server: &Server, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListEventsRequest { server: server.id, ..ListEventsRequest::default() };
     let screen = render_description(server_fields(server), request, &server.next, session, console).await?;
     console.print_result("Server", server, &server_name(server), &screen)
-}
-
-fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
-    let parsed = match (&args.id, args.kind.split_once('/')) {
-        (Some(id), None) => Subject::from_kind_and_id(&args.kind, id),
-        (None, Some((kind, id))) => Subject::from_kind_and_id(kind, id),
-        (Some(_), Some(_)) => Err(format!("{:?} already includes an id; remove the extra argument", args.kind)),
-        (None, None) => Subject::from_kind_and_id(&args.kind, ""),
-    };
-    parsed.map_err(|message| Failure::new(Exit::Usage, message))
 }

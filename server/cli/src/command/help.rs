@@ -1,9 +1,11 @@
-//! `muster help`, including the topics `options` and `exit-codes`, and `muster manual`.
+//! `muster help`, including the topics `options` and `exit-codes`, and the man pages.
+
+use std::path::Path;
 
 use clap::Command;
 use strum::VariantArray as _;
 
-use crate::args::{HelpArgs, ManualArgs, help};
+use crate::args::{HelpArgs, help, hints};
 use crate::console::{Console, Table};
 use crate::exit::{Exit, Failure};
 
@@ -17,21 +19,27 @@ pub(crate) fn run(args: &HelpArgs, console: &mut Console) -> Result<Exit, Failur
     let mut command = help::definition();
     command.build();
     for word in &args.topic {
-        command = command.find_subcommand(word).cloned().ok_or_else(|| {
-            Failure::new(Exit::Usage, format!("no help on {:?}", args.topic.join(" "))).with_next("muster help")
-        })?;
+        command = command.find_subcommand(word).cloned().ok_or_else(|| unknown_topic(&args.topic))?;
     }
     console.data(&command.render_long_help().to_string())?;
     Ok(Exit::Done)
 }
 
-/// Writes the man pages of `muster` and `muster-agent` (`muster manual`).
-pub(crate) fn manual(args: &ManualArgs, agent: Command) -> Result<Exit, Failure> {
-    let write = |command: Command| clap_mangen::generate_to(command, &args.directory);
-    std::fs::create_dir_all(&args.directory)
+fn unknown_topic(topic: &[String]) -> Failure {
+    let words: Vec<&str> = topic.iter().map(String::as_str).collect();
+    match hints::for_words(&help::definition(), &words) {
+        Some(hint) => Failure::new(Exit::Usage, hint),
+        None => Failure::new(Exit::Usage, format!("no help on {:?}", topic.join(" "))).with_next("muster help"),
+    }
+}
+
+/// Writes the man pages of `muster` and `muster-agent` to `directory`.
+pub(crate) fn manual(directory: &Path, agent: Command) -> Result<Exit, Failure> {
+    let write = |command: Command| clap_mangen::generate_to(command, directory);
+    std::fs::create_dir_all(directory)
         .and_then(|()| write(help::with_examples()))
         .and_then(|()| write(agent))
-        .map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", args.directory.display())))?;
+        .map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", directory.display())))?;
     Ok(Exit::Done)
 }
 
@@ -52,7 +60,7 @@ mod tests {
     fn help(topic: &[&str]) -> Result<String, Failure> {
         let (mut console, written) = mk_console(Format::Table);
         let topic = topic.iter().map(|word| (*word).to_owned()).collect();
-        run(&HelpArgs { topic }, &mut console).map(|_| written.out())
+        run(&HelpArgs { topic, man_pages: None }, &mut console).map(|_| written.out())
     }
 
     #[test]
@@ -70,19 +78,20 @@ mod tests {
     #[test]
     fn man_pages_are_generated_for_both_muster_and_the_agent() {
         let directory = tempfile::tempdir().unwrap();
-        let args = ManualArgs { directory: directory.path().join("man1") };
-        manual(&args, <muster_agent::cli::Cli as clap::CommandFactory>::command()).unwrap();
-        let page = |name: &str| std::fs::read_to_string(args.directory.join(name)).unwrap();
+        let pages = directory.path().join("man1");
+        manual(&pages, <muster_agent::cli::Cli as clap::CommandFactory>::command()).unwrap();
+        let page = |name: &str| std::fs::read_to_string(pages.join(name)).unwrap();
         assert!(page("muster-node-approve.1").contains("fingerprint"));
         assert!(page("muster-agent-run.1").contains("token\\-file"));
         assert!(page("muster.1").contains("muster\\-node(1)"));
-        let blocked = ManualArgs { directory: args.directory.join("muster.1") };
+        let blocked = pages.join("muster.1");
         assert_eq!(manual(&blocked, Command::new("x")).unwrap_err().exit, Exit::Failed);
     }
 
     #[test]
     fn help_command_finds_the_page_for_a_command_subcommand_or_topic() {
-        assert!(help(&[]).unwrap().contains("join-command"));
+        assert!(help(&[]).unwrap().contains("kubeconfig"));
+        assert!(help(&["drain"]).unwrap_err().message.contains("muster node drain NODE"));
         assert!(help(&["node", "approve"]).unwrap().contains("--fingerprint"));
         assert!(help(&["options"]).unwrap().contains("--context"));
         assert_eq!(help(&["nonsense"]).unwrap_err().exit, Exit::Usage);

@@ -1,4 +1,4 @@
-//! `muster seal`: shows and rotates the keys that encrypt the fleet's stored secrets.
+//! `muster fleet seal`: shows and rotates the keys that encrypt the fleet's stored secrets.
 
 use muster_proto::admin::v1::{GetSealRequest, RotateDataKeyRequest, Seal};
 
@@ -17,7 +17,7 @@ pub(crate) async fn run(command: SealCommand, session: &Session, console: &mut C
             let request = RotateDataKeyRequest { request_id: request_id() };
             let seal = session.call(async |client| client.fleet().rotate_data_key(request.clone()).await).await?;
             show(&seal, console)?;
-            console.next("muster seal status shows when all secrets use the new key");
+            console.next("muster fleet seal status shows when all secrets use the new key");
         }
     }
     Ok(Exit::Done)

@@ -15,14 +15,14 @@ use rustls_pki_types::CertificateDer;
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-use crate::args::{AddUserArgs, RevokeUserArgs, UserCommand, UserRole};
+use crate::args::{AddUserArgs, GetArgs, RevokeUserArgs, UserCommand, UserRole};
 use crate::client::{Session, renewal, request_id};
 use crate::common_args::Format;
 use crate::console::{Console, Document, Items, Table, format_timestamp, plain, span};
 use crate::context::{Context, self_contained, write_first_context};
 use crate::exit::{Exit, Failure};
 use crate::new_file::SecretFile;
-use crate::show::Columns;
+use crate::show::{Columns, resources};
 
 /// The name of the client context that `muster user add` writes to a new user's credentials
 /// directory.
@@ -42,7 +42,6 @@ pub(crate) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     match command {
-        UserCommand::List => list(session, console).await?,
         UserCommand::Add(args) => add(&args, context, session, console).await?,
         UserCommand::Revoke(args) => revoke(&args, session, console).await?,
         UserCommand::Renew => {
@@ -62,8 +61,16 @@ pub(crate) async fn run(
     Ok(Exit::Done)
 }
 
-async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let users = session.list(&ListUsersRequest::default()).await?;
+/// Prints the users that `args` selects.
+pub(super) async fn list(args: &GetArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let name_of = |user: &User| plain(&format!("user/{}", user.name));
+    let users = resources::select(session.list(&ListUsersRequest::default()).await?, args, name_of)?;
+    if args.details {
+        return resources::print_details(&users, console);
+    }
+    if console.format == Format::Name {
+        return users.iter().try_for_each(|user| console.data(&name_of(user)));
+    }
     if !console.is_human_readable() {
         return console.document(&Document::new("UserList", &Items { items: &users }));
     }
@@ -213,7 +220,7 @@ async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console)
     if ending.iter().any(is_of_issuer) {
         console.info(
             "Everyone who signed in through these issuers is signed out. To enable what you trust, review muster \
-             issuer list, and run muster issuer apply -f FILE.",
+             get issuers, and run muster fleet issuer apply -f FILE.",
         );
     }
     if !revoked.issuer.is_empty() {

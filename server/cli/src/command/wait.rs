@@ -94,9 +94,9 @@ pub(crate) async fn run(
             format!("timed out after {}; last seen: {}", span(limit.as_secs()), seen.borrow()),
         )
         .with_next(match &args.subject {
-            Subject::Fleet => "muster server list".to_owned(),
+            Subject::Fleet => "muster get servers".to_owned(),
             Subject::Node(id) => format!("muster describe node {id}"),
-            Subject::Cluster(name) => format!("muster cluster describe {name}; muster get nodes --cluster {name}"),
+            Subject::Cluster(name) => format!("muster describe cluster {name}; muster get nodes --cluster {name}"),
         })),
     }
 }
@@ -327,7 +327,7 @@ impl ClusterGoal<'_> {
     /// so that further waiting is pointless.
     fn failure(self, cluster: &Cluster) -> Option<Failure> {
         let applied = show::find_condition(&cluster.conditions, ClusterCondition::ConfigurationApplied);
-        let describe = || format!("muster cluster describe {}", show::cluster_name(cluster));
+        let describe = || format!("muster describe cluster {}", show::cluster_name(cluster));
         let (message, next) = match applied {
             Some(it) if it.reason == "RolloutStopped" => {
                 (format!("the rollout has stopped: {}", it.message), describe())

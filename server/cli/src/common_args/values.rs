@@ -71,7 +71,7 @@ pub(crate) fn names(text: &str) -> Result<String, String> {
 /// Parses a server ID, written as `3` or `server/3`.
 pub(crate) fn server(text: &str) -> Result<u64, String> {
     let id = text.strip_prefix("server/").unwrap_or(text).parse().ok().filter(|id| *id != 0);
-    id.ok_or_else(|| "expected a numeric server id, as shown by `muster server list`".to_owned())
+    id.ok_or_else(|| "expected a numeric server id, as shown by `muster get servers`".to_owned())
 }
 
 /// The resource that a command refers to: `node/ID` or `cluster/NAME`.

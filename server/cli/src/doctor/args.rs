@@ -1,4 +1,4 @@
-//! Arguments of `muster doctor` and `muster support`.
+//! Arguments of `muster doctor` and `muster fleet support`.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ pub struct DoctorArgs {
     pub settings: Option<PathBuf>,
 }
 
-/// Arguments of `muster support`.
+/// Arguments of `muster fleet support`.
 #[derive(Debug, Args)]
 pub struct SupportArgs {
     /// Archive to create (gzipped tar); an existing file is never overwritten

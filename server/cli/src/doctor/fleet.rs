@@ -258,7 +258,7 @@ impl Fleet {
         let others: Vec<String> = self.nodes.iter().filter(is_other).map(|node| label(node).to_owned()).collect();
         if !servers.is_empty() && !others.is_empty() {
             let what = format!("agents with a different version than the servers: {}", truncated_list(&others));
-            let fix = fix!["with the files of the servers' release" => "muster agent upgrade DIR"];
+            let fix = fix!["with the files of the servers' release" => "muster fleet agent upgrade DIR"];
             findings.push(warning(
                 "versions",
                 what,
@@ -282,7 +282,7 @@ impl Fleet {
             return diagnosis.record_skipped("backups", "the retained events do not cover the last 30 days");
         }
         let why = "if most servers are lost, the keys of all clusters are lost with them";
-        let fix = fix!["schedule backups (docs/admin/backup.md), or" => "muster backup FILE --key-file KEY"];
+        let fix = fix!["schedule backups (docs/admin/backup.md), or" => "muster fleet backup FILE --key-file KEY"];
         diagnosis.record_checked("backups", [warning("backups", "no backup was made in the last 30 days", why, fix)]);
     }
 }

@@ -76,13 +76,13 @@ pub type Checked = Result<Option<String>, String>;
 /// The measurements taken on a server's host.
 #[derive(Debug, Clone)]
 pub struct Host {
-    /// The effective settings, as printed by `muster serve --print-config`.
+    /// The effective settings, as printed by `muster server run --print-config`.
     pub settings: String,
     /// The path of the settings file.
     pub file: PathBuf,
     /// Whether a server has started on this host before.
     pub has_data: bool,
-    /// The reason, if any, why `muster serve` would reject the data directory.
+    /// The reason, if any, why `muster server run` would reject the data directory.
     pub refusal: Checked,
     /// The reason, if any, why the seal key cannot decrypt the stored data.
     pub sealed: Checked,
@@ -163,9 +163,8 @@ pub(super) fn diagnose_host(inspection: &HostInspection, probes: &HostProbes, di
             return diagnosis.record_skipped("this host", why);
         }
         HostInspection::BadSettings(why) => {
-            let fix =
-                fix!["fix that file, or specify another one; to show all settings" => "muster serve --print-config"];
-            let finding = broken("settings", why.clone(), "muster serve does not start with these settings", fix);
+            let fix = fix!["fix that file, or specify another one; to show all settings" => "muster server run --print-config"];
+            let finding = broken("settings", why.clone(), "muster server run does not start with these settings", fix);
             return diagnosis.record_checked("settings", [finding]);
         }
         HostInspection::HiddenSettings(why) => {
@@ -213,8 +212,8 @@ fn health(line: &str) -> Option<Problem> {
             "without quorum nothing can be changed and no machine can join",
             fix![
                 "start the other servers" => "systemctl start muster";
-                "to list them" => "muster server list --stale";
-                "if most are lost for good" => "muster storage force-new-cluster";
+                "to list them" => "muster get servers --stale";
+                "if most are lost for good" => "muster fleet storage force-new-cluster";
             ],
         ),
         "clock" => (
@@ -247,7 +246,7 @@ fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
     diagnosis.record_checked("ports", ports(host));
     diagnosis.check("data", &host.refusal, |what| {
         let fix = fix!["follow the instructions in that message, then" => "muster doctor"];
-        broken("data", what, "muster serve refuses to start with this data directory", fix)
+        broken("data", what, "muster server run refuses to start with this data directory", fix)
     });
     if let Some(path) = &host.missing_credential {
         let path = path.display();
@@ -274,7 +273,7 @@ fn ports(host: &Host) -> Vec<Problem> {
         ports.map(|port| format!("{} ({})", port.address.port(), port.setting)).collect()
     };
     let (file, matters) =
-        (host.file.display(), "muster serve needs all of its ports, and exits immediately if one is unavailable");
+        (host.file.display(), "muster server run needs all of its ports, and exits immediately if one is unavailable");
     let mut findings = Vec::new();
     let used = list(ErrorKind::AddrInUse);
     if !used.is_empty() {

@@ -175,7 +175,7 @@ fn server_is_reported_if_it_is_sealed_or_has_clock_skew_or_has_not_finished_join
 #[test]
 fn loss_of_quorum_is_listed_before_other_problems() {
     let cut_off = |fleet: &mut Fleet| fleet.status.as_mut().unwrap().stale = true;
-    check(cut_off, "quorum", Broken, "the servers have no quorum", "muster storage force-new-cluster");
+    check(cut_off, "quorum", Broken, "the servers have no quorum", "muster fleet storage force-new-cluster");
     let all_off = |fleet: &mut Fleet| {
         fleet.status = None;
         (0..3).for_each(|at| fail_probe(fleet, at, Connection::Refused));
@@ -194,7 +194,13 @@ fn version_and_clock_skew_produce_warnings() {
     let agent = |fleet: &mut Fleet| {
         fleet.nodes = vec![Node { name: "w1".into(), agent_version: "0.0.1".into(), ..Node::default() }];
     };
-    check(agent, "versions", Notice, "agents with a different version than the servers: w1", "muster agent upgrade");
+    check(
+        agent,
+        "versions",
+        Notice,
+        "agents with a different version than the servers: w1",
+        "muster fleet agent upgrade",
+    );
     let late = |fleet: &mut Fleet| fleet.now = Timestamp::from_second(noon().as_second() - 3600).unwrap();
     check(
         late,
@@ -220,7 +226,7 @@ fn expiring_certificates_are_reported_in_advance() {
         (of_prod(condition::Status::True, "CAExpiresSoon"), of_prod(condition::Status::False, "CAExpired"));
     check(soon, "certificates", Notice, "a CA of prod is going to expire", "muster cluster rotate-ca");
     check(expired, "certificates", Broken, "a CA of prod has expired", "muster cluster rotate-ca");
-    check(ca("fleet/root", 90), "certificates", Broken, "fleet/root expires in 90d", "muster ca rotate");
+    check(ca("fleet/root", 90), "certificates", Broken, "fleet/root expires in 90d", "muster fleet ca rotate");
     assert_eq!(found(of_prod(condition::Status::True, "Valid")), []);
     let own = |fleet: &mut Fleet| {
         fleet.user.certificate_end = Some(Timestamp::from_second(in_days(9).unwrap().seconds).unwrap());
@@ -281,7 +287,13 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
         cluster.conditions = vec![mk_condition("EtcdQuorum", condition::Status::Unknown, "Unreachable", &[])];
     });
     check(skipped, "clusters", Broken, "the health of c1 is unknown", "reach the control planes");
-    check(etcd, "clusters", Broken, "member cp-1 of the etcd of c1 does not answer", "muster etcd remove c1 8e9e");
+    check(
+        etcd,
+        "clusters",
+        Broken,
+        "member cp-1 of the etcd of c1 does not answer",
+        "muster cluster etcd remove c1 8e9e",
+    );
     let node = |phase: &str| Node {
         name: "w1".into(),
         phase: Phase::from_str_name(phase).unwrap().into(),
@@ -326,7 +338,7 @@ fn missing_recent_backup_produces_warning() {
         "backups",
         Notice,
         "no backup was made in the last 30 days",
-        "muster backup",
+        "muster fleet backup",
     );
     assert_eq!(found(with(vec![event("FleetCreated", -40), event("BackupExported", -3)])), []);
     assert_eq!(found(with(vec![event("FleetCreated", -3)])), [], "what was before is not known");

@@ -1,14 +1,12 @@
-//! Arguments of `muster etcd`.
+//! Arguments of `muster cluster etcd`.
 
 use clap::{Args, Subcommand};
 
 use crate::selection::ChangeArgs;
 
-/// Subcommands of `muster etcd`.
+/// Subcommands of `muster cluster etcd`.
 #[derive(Debug, Subcommand)]
 pub enum EtcdCommand {
-    /// List etcd members with their role and health, as last observed by Muster
-    List(EtcdArgs),
     /// Compact etcd and defragment its members one at a time, the leader last
     ///
     /// This also works while etcd is full, and clears its NOSPACE alarm once there is room.
@@ -17,15 +15,7 @@ pub enum EtcdCommand {
     Remove(RemoveEtcdMemberArgs),
 }
 
-/// Arguments of `muster etcd list`.
-#[derive(Debug, Clone, Args)]
-pub struct EtcdArgs {
-    /// Cluster name [default: the value of --cluster, or the only cluster]
-    #[arg(value_name = "CLUSTER")]
-    pub name: Option<String>,
-}
-
-/// Arguments of `muster etcd defragment`.
+/// Arguments of `muster cluster etcd defragment`.
 #[derive(Debug, Args)]
 pub struct DefragmentArgs {
     /// The clusters.
@@ -39,13 +29,13 @@ pub struct DefragmentArgs {
     pub now: bool,
 }
 
-/// Arguments of `muster etcd remove`.
+/// Arguments of `muster cluster etcd remove`.
 #[derive(Debug, Clone, Args)]
 pub struct RemoveEtcdMemberArgs {
     /// Cluster name
     #[arg(value_name = "CLUSTER")]
     pub name: String,
-    /// Member ID or a unique prefix, as shown by `muster etcd list`
+    /// Member ID or a unique prefix, as shown by `muster get etcd-members`
     #[arg(value_name = "MEMBER")]
     pub member: String,
     /// Reason for the removal, recorded in the event log

@@ -1,4 +1,4 @@
-//! `muster etcd defragment`.
+//! `muster cluster etcd defragment`.
 
 use muster_model::Role;
 use muster_proto::admin::v1::{Cluster, MaintainNodesRequest, Node, maintain_nodes_request::Action};

@@ -4,7 +4,7 @@ use muster_proto::admin::v1::{Etcd, EtcdMember};
 
 use crate::console::{CellColour, Table, format_timestamp};
 
-/// Builds the table for `etcd list`.
+/// Builds the table for `get etcd-members`.
 pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
     let mut table = Table::new(["ID", "NAME", "ROLE", "HEALTHY", "VERSION", "PEER-URLS", "NOTE"]);
     for member in members {

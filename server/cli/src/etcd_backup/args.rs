@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
-use crate::selection::{ChangeArgs, Selection};
+use crate::selection::ChangeArgs;
 
 /// Subcommands of `muster cluster snapshot`.
 #[derive(Debug, Subcommand)]
@@ -21,14 +21,12 @@ pub enum SnapshotCommand {
         #[arg(long, requires = "node", conflicts_with_all = ["selector", "dry_run"])]
         without_quorum: bool,
     },
-    /// List etcd snapshots and the servers that hold a copy
-    List(Selection),
     /// Verify that a snapshot can be restored, without touching the live cluster
     ///
     /// A control plane starts etcd and an API server on the snapshot, in isolation, and lists every resource.
     Drill {
-        /// Cluster name or ID
-        name: String,
+        /// Cluster name or ID; optional if there is only one cluster
+        name: Option<String>,
         /// Snapshot number [default: the newest that is not suspect]
         #[arg(value_parser = clap::value_parser!(u64).range(1..))]
         number: Option<u64>,

@@ -11,7 +11,7 @@ use crate::show::listing::Item;
 const COLUMNS: Columns =
     Columns { all: "NUMBER AGE NODE VERSION SIZE SERVERS NOTES TAKEN GENERATION REVISION", narrow: 7 };
 
-/// Builds the table for `cluster snapshot list`.
+/// Builds the table for `get snapshots`.
 pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for snapshot in snapshots {

@@ -1,4 +1,4 @@
-//! Takes and lists the etcd snapshots of the clusters that a selector matches.
+//! Takes and lists the etcd snapshots of several clusters.
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Cluster, EtcdSnapshot, TakeEtcdSnapshotRequest};
@@ -6,13 +6,15 @@ use serde::Serialize;
 
 use super::{check_taken, output::snapshot_table, warn_of_problems};
 use crate::client::Session;
+use crate::common_args::GetArgs;
 use crate::console::{Console, Table, plain};
 use crate::exit::Failure;
 use crate::selection::ChangeArgs;
 use crate::selection::change::{self, Change, Plan, Submitted, Until};
 use crate::show::{
     self,
-    listing::{ClusterColumn, Item, show_with},
+    listing::{ClusterColumn, Item},
+    resources,
 };
 
 /// Takes a snapshot of each selected cluster, one after another.
@@ -76,14 +78,20 @@ impl Item for ClusterSnapshot {
     }
 }
 
-/// Prints the snapshots of `clusters` as one list.
-pub(super) fn list(clusters: &[Cluster], console: &mut Console) -> Result<(), Failure> {
+/// Prints the snapshots of `clusters` that `args` selects, as one list.
+pub(crate) fn list(args: &GetArgs, clusters: &[Cluster], console: &mut Console) -> Result<(), Failure> {
     let mut items = Vec::new();
     for cluster in clusters {
         let snapshots = cluster.snapshots.iter().flat_map(|all| all.items.iter().cloned());
         items.extend(snapshots.map(|snapshot| ClusterSnapshot { cluster: show::cluster_name(cluster), snapshot }));
     }
-    show_with(&items, false, ClusterColumn::Shown, console)?;
+    let items = resources::select(items, args, Item::name)?;
+    if let ([only], None) = (clusters, &args.selector) {
+        resources::print(&items, args, ClusterColumn::Hidden, console)?;
+        warn_of_problems(only, console);
+        return Ok(());
+    }
+    resources::print(&items, args, ClusterColumn::Shown, console)?;
     for cluster in clusters {
         warn_of_problems(cluster, &mut console.with_prefix(&plain(&show::cluster_name(cluster))));
     }

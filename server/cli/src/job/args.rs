@@ -1,28 +1,8 @@
-//! Arguments of `muster job` and `muster lock`.
+//! Arguments of `muster node release-lock`.
 
-use clap::{Args, Subcommand};
+use clap::Args;
 
-/// Subcommands of `muster job`.
-#[derive(Debug, Subcommand)]
-pub enum JobCommand {
-    /// List pending, running and recently finished jobs
-    List {
-        /// Show only this node's jobs, including its join steps
-        node: Option<String>,
-    },
-}
-
-/// Subcommands of `muster lock`.
-#[derive(Debug, Subcommand)]
-pub enum LockCommand {
-    /// List the holder and waiters of each lock (same as `muster get locks`)
-    List,
-    /// Force-release a lock held by a permanently unreachable node, after reviewing the etcd
-    /// members
-    Release(ReleaseLockArgs),
-}
-
-/// Arguments of `muster lock release`.
+/// Arguments of `muster node release-lock`.
 #[derive(Debug, Args)]
 pub struct ReleaseLockArgs {
     /// Lock to release

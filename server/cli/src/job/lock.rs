@@ -1,4 +1,4 @@
-//! `muster lock release`: force-releases a lock held by a permanently unreachable node.
+//! `muster node release-lock`: force-releases a lock held by a permanently unreachable node.
 
 use muster_proto::admin::v1::ReleaseLockRequest;
 

@@ -9,7 +9,7 @@ use crate::show::listing::Item;
 
 const COLUMNS: Columns = Columns { all: "ID NODE KIND STATE AGE EVIDENCE AFTER LOCK", narrow: 6 };
 
-/// Builds the table for `job list`.
+/// Builds the table for `get jobs`.
 pub(crate) fn job_table(jobs: &[Job], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for job in jobs {

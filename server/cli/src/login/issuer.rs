@@ -1,4 +1,4 @@
-//! `muster issuer`: applies, lists and deletes OpenID Connect issuers.
+//! `muster fleet issuer`: applies and deletes OpenID Connect issuers. Also lists them.
 
 use std::path::PathBuf;
 
@@ -9,12 +9,14 @@ use muster_proto::admin::v1::{
 use serde::Deserialize;
 
 use crate::client::{Session, request_id};
+use crate::common_args::{Format, GetArgs};
 use crate::console::{Console, Document, Table, plain, read_file};
 use crate::exit::{Exit, Failure};
+use crate::show::resources;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// Subcommands of `muster issuer`.
+/// Subcommands of `muster fleet issuer`.
 #[derive(Debug, Subcommand)]
 pub enum IssuerCommand {
     /// Create or replace an issuer; changing or removing a rule signs its users out
@@ -26,8 +28,6 @@ pub enum IssuerCommand {
         #[arg(long, value_name = "FILE")]
         client_secret_file: Option<PathBuf>,
     },
-    /// List issuers with their rules, and print the command that signs in
-    List,
     /// Delete an issuer, and sign its users out
     Delete {
         /// Issuer name
@@ -74,15 +74,6 @@ pub(crate) async fn run(command: IssuerCommand, session: &Session, console: &mut
             print_result(&issuer, &format!("applied; its tokens must have the audience {}", issuer.audience), console)?;
             print_login_command(&[issuer], session, console).await?;
         }
-        IssuerCommand::List => {
-            let list = session.call(async |client| client.users().list_issuers(ListIssuersRequest {}).await).await?;
-            if console.is_human_readable() {
-                console.table(&table(&list.items))?;
-                print_login_command(&list.items, session, console).await?;
-            } else {
-                console.document(&Document::new("IssuerList", &list))?;
-            }
-        }
         IssuerCommand::Delete { name, yes } => {
             console.confirm(&format!("Delete issuer {}, and sign its users out?", plain(&name)), yes)?;
             let request = DeleteIssuerRequest { request_id: request_id(), name };
@@ -93,6 +84,20 @@ pub(crate) async fn run(command: IssuerCommand, session: &Session, console: &mut
     Ok(Exit::Done)
 }
 
+/// Prints the issuers that `args` selects with their rules, and the command that signs in.
+pub(crate) async fn list(args: &GetArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let name = |issuer: &Issuer| plain(&format!("issuer/{}", issuer.name));
+    let mut list = session.call(async |client| client.users().list_issuers(ListIssuersRequest {}).await).await?;
+    list.items = resources::select(list.items, args, name)?;
+    match console.format {
+        Format::Json | Format::Yaml => return console.document(&Document::new("IssuerList", &list)),
+        Format::Name => return list.items.iter().try_for_each(|issuer| console.data(&name(issuer))),
+        Format::Table | Format::Wide if args.details => resources::print_details(&list.items, console)?,
+        Format::Table | Format::Wide => console.table(&table(&list.items))?,
+    }
+    print_login_command(&list.items, session, console).await
+}
+
 fn print_result(issuer: &Issuer, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     let name = plain(&format!("issuer/{}", issuer.name));
     console.print_result("Issuer", issuer, &name, &format!("{name} {}", plain(outcome)))
@@ -100,7 +105,7 @@ fn print_result(issuer: &Issuer, outcome: &str, console: &mut Console) -> Result
 
 async fn print_login_command(issuers: &[Issuer], session: &Session, console: &mut Console) -> Result<(), Failure> {
     if issuers.is_empty() {
-        console.next("muster issuer apply -f FILE");
+        console.next("muster fleet issuer apply -f FILE");
         return Ok(());
     }
     let status = session.status().await?;

@@ -136,7 +136,7 @@ fn is_endpoint(cluster: &Cluster, node: &Node) -> bool {
     reported == Some(address) || spec.named_nodes().any(|(_, it)| it.name.as_str() == node.name && it.has_address(host))
 }
 
-/// Adds the configuration section of `muster cluster describe`: the desired and rolled-out
+/// Adds the configuration section of `muster describe cluster`: the desired and rolled-out
 /// generation numbers, and any drift from the cluster file.
 pub(crate) fn add_configuration(fields: &mut Fields, cluster: &Cluster) {
     let Some(configuration) = &cluster.configuration else { return };

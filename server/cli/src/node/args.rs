@@ -14,14 +14,6 @@ const FORCE_HELP: &str =
 /// Subcommands of `muster node`.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
-    /// List nodes (same as `muster get nodes`)
-    #[command(mut_arg("kind", crate::common_args::default_to_nodes))]
-    List(crate::common_args::GetArgs),
-    /// Show details of a node (same as `muster describe node`)
-    Describe {
-        /// Name, hostname, serial number, ID, or ID prefix of at least 8 characters
-        node: String,
-    },
     /// Run the preflight checks on a joined node again
     Inspect {
         /// Node name, ID, or ID prefix of at least 8 characters
@@ -62,6 +54,12 @@ pub enum NodeCommand {
     /// The consent applies to the named disks of a machine, which its disk selector must match. It
     /// ends when the installation succeeds. It is refused for a machine that may be an etcd member.
     WipeDisk(WipeDiskArgs),
+    /// Print a kubeadm join command for a machine without an agent (contains a secret)
+    JoinCommand(super::join_command::JoinCommandArgs),
+    /// Force-release a cluster's lock that a permanently unreachable node holds
+    ///
+    /// Prints the etcd members for review first. `muster get locks` shows the holders.
+    ReleaseLock(crate::job::args::ReleaseLockArgs),
 }
 
 /// Arguments of `muster node wipe-disk`.

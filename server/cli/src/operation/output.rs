@@ -80,7 +80,7 @@ impl Item for Operation {
     }
 }
 
-/// Returns the fields of `muster operation describe`.
+/// Returns the fields of `muster describe operation`.
 pub(super) fn fields(operation: &Operation) -> Fields {
     let mut fields = Fields::default();
     fields.add("ID", &operation.id).add("Kind", &operation.r#type).add("Cluster", &operation.cluster);

@@ -95,7 +95,7 @@ fn lost(operation: &Operation) -> Failure {
 /// # Errors
 /// Fails with the outcome of any other, or with the reason why it has stopped.
 pub(crate) fn require_success(last: Operation) -> Result<Operation, Failure> {
-    let describe = format!("muster operation describe {}", last.id);
+    let describe = format!("muster describe operation {}", last.id);
     let (message, next) = match (last.done, last.outcome()) {
         (true, Outcome::Succeeded) => return Ok(last),
         (true, _) => (last.message, describe),

@@ -1,4 +1,4 @@
-//! Arguments of `muster server`, `muster ca`, `muster seal` and `muster user`.
+//! Arguments of `muster server`, `muster fleet ca`, `muster fleet seal` and `muster user`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,8 +17,8 @@ pub enum ServerCommand {
     Init(InitServerArgs),
     /// Request to join this host to a fleet as a server, and wait for approval
     Join(JoinServerArgs),
-    /// List servers with their state, role, log index and replication lag
-    List(ListServersArgs),
+    /// Run a server in the foreground; for the packaged service, use `muster server init`
+    Run(ServeArgs),
     /// Create join tokens for new servers
     #[command(subcommand)]
     Token(ServerTokenCommand),
@@ -45,7 +45,7 @@ pub enum ServerCommand {
     Snapshot,
 }
 
-/// Subcommands of `muster ca`.
+/// Subcommands of `muster fleet ca`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum CaCommand {
     /// Show the root CA, and the servers and machines that still use the previous root CA
@@ -56,7 +56,7 @@ pub enum CaCommand {
     Finish(FinishCaRotationArgs),
 }
 
-/// Arguments of `muster ca finish`.
+/// Arguments of `muster fleet ca finish`.
 #[derive(Debug, Clone, Args)]
 pub struct FinishCaRotationArgs {
     /// Finish even if servers or machines would lose access
@@ -119,7 +119,7 @@ pub struct JoinServerArgs {
     pub json: bool,
 }
 
-/// Subcommands of `muster server token`. Use `muster token list` and `muster token revoke` to list
+/// Subcommands of `muster server token`. Use `muster get tokens` and `muster token revoke` to list
 /// and revoke server tokens.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ServerTokenCommand {
@@ -127,15 +127,16 @@ pub enum ServerTokenCommand {
     Create(CreateServerTokenArgs),
 }
 
-/// Arguments of `muster server list`.
-#[derive(Debug, Clone, Default, Args)]
-pub struct ListServersArgs {
-    /// Read the contacted server's local state without a quorum; it may be outdated
+/// Arguments of `muster server run`.
+#[derive(Debug, Clone, Args)]
+pub struct ServeArgs {
+    /// Server configuration file [default: /etc/muster/server.toml, if it exists]
+    // Shares its clap ID with the global `--config`, and so overrides that option here.
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// Print the effective configuration, including defaults, and exit
     #[arg(long)]
-    pub stale: bool,
-    /// Include removed servers
-    #[arg(long)]
-    pub all: bool,
+    pub print_config: bool,
 }
 
 /// Arguments of `muster server token create`.
@@ -152,7 +153,7 @@ pub struct CreateServerTokenArgs {
 /// Arguments that select one server.
 #[derive(Debug, Clone, Args)]
 pub struct ServerArgs {
-    /// Server ID, as shown by `muster server list`
+    /// Server ID, as shown by `muster get servers`
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: u64,
 }
@@ -160,7 +161,7 @@ pub struct ServerArgs {
 /// Arguments of `muster server approve`.
 #[derive(Debug, Clone, Args)]
 pub struct ApproveServerArgs {
-    /// Server ID, as shown by `muster server list`
+    /// Server ID, as shown by `muster get servers`
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: u64,
     /// Full key fingerprint printed by `muster server join`; skips the confirmation prompt
@@ -177,7 +178,7 @@ pub struct ApproveServerArgs {
 /// Arguments of `muster server remove`.
 #[derive(Debug, Clone, Args)]
 pub struct RemoveServerArgs {
-    /// Server ID, as shown by `muster server list`
+    /// Server ID, as shown by `muster get servers`
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: u64,
     /// Reason to record in the event
@@ -213,7 +214,7 @@ pub struct FinishServerUpgradeArgs {
     pub yes: bool,
 }
 
-/// Subcommands of `muster seal`.
+/// Subcommands of `muster fleet seal`.
 #[derive(Debug, Clone, Copy, Subcommand)]
 pub enum SealCommand {
     /// List the data keys with their secret counts and the servers that hold them
@@ -225,8 +226,6 @@ pub enum SealCommand {
 /// Subcommands of `muster user`, which manages Muster users.
 #[derive(Debug, Clone, Subcommand)]
 pub enum UserCommand {
-    /// List users with their roles and key fingerprints
-    List,
     /// Add a user and write their key and certificate to a directory or a file
     Add(AddUserArgs),
     /// Revoke a user permanently

@@ -22,7 +22,7 @@ pub(crate) fn server_name(server: &Server) -> String {
     format!("server/{}", server.id)
 }
 
-/// Builds the table for `server list` and `get servers`.
+/// Builds the table for `get servers`.
 pub(crate) fn server_table(servers: &[Server], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for server in servers {

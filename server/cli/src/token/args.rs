@@ -11,8 +11,6 @@ use crate::common_args::values;
 pub enum TokenCommand {
     /// Create a token; it is printed once, as the servers store only a hash
     Create(CreateTokenArgs),
-    /// List tokens, without their secrets
-    List,
     /// Revoke tokens
     Revoke(RevokeTokenArgs),
     /// Extend a token's lifetime
@@ -40,7 +38,7 @@ pub struct CreateTokenArgs {
     /// Require a self-reported fact, e.g. mac=52:54:00:12:34:56 or label.rack=r1; repeatable
     #[arg(long, value_parser = values::selector_term, value_name = "KEY=VALUE")]
     pub selector: Vec<String>,
-    /// Unsupported kubeadm flag; fails with a hint to use `muster join-command`
+    /// Unsupported kubeadm flag; fails with a hint to use `muster node join-command`
     #[arg(long, hide = true)]
     pub print_join_command: bool,
     /// Write the token to this new file (mode 0600) instead of printing it

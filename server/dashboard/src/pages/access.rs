@@ -111,7 +111,7 @@ fn tokens(view: &View<'_>) -> Markup {
                     } } }
                 } } }
             } }
-            @if live.len() > TOKENS_MAX { p.quiet { "These are the first " (TOKENS_MAX) ". " code { "muster token list" } " shows all." } }
+            @if live.len() > TOKENS_MAX { p.quiet { "These are the first " (TOKENS_MAX) ". " code { "muster get tokens" } " shows all." } }
         }
     }
 }

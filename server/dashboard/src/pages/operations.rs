@@ -69,7 +69,7 @@ pub(super) async fn list(it: PageRequest, Query(OperationQuery { cluster }): Que
                 }
             }
             @if !ended.is_empty() { h2 { "History" } (history(&ended)) }
-            @if open.len().max(ended.len()) > ROWS_MAX { p.quiet { code { "muster operation list" } " shows older operations." } }
+            @if open.len().max(ended.len()) > ROWS_MAX { p.quiet { code { "muster get operations" } " shows older operations." } }
         }
     };
     layout::page(Section::Operations, "Operations", view, &content)
@@ -271,7 +271,7 @@ fn nodes(view: &View<'_>, it: &Operation) -> Markup {
                     td.text { @if !is_stated(it, &target.message) { (parts::prose(&target.message)) } }
                 }
             } }))
-            @if results.len() > ROWS_MAX { p.quiet { code { "muster operation describe " (it.id) } " lists all " (results.len()) "." } }
+            @if results.len() > ROWS_MAX { p.quiet { code { "muster describe operation " (it.id) } " lists all " (results.len()) "." } }
         }
     }
 }

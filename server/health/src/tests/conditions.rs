@@ -83,10 +83,10 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("CertificatesValid", "ManualRenewalDue", "must be renewed by hand", "sign new ones"),
         ("CertificatesValid", "CAExpiring", "a CA of prod", "muster cluster rotate-ca prod"),
         ("EtcdQuorum", "QuorumLost", "lost its quorum", "do not reset"),
-        ("EtcdWritable", "NoSpace", "NOSPACE", "muster etcd defragment prod"),
+        ("EtcdWritable", "NoSpace", "NOSPACE", "muster cluster etcd defragment prod"),
         ("EtcdMembersReady", "MemberDown", "member w1 of the etcd of prod does not answer", "node replace w1"),
         ("EtcdMembersReady", "MemberWithoutNode", "has no Node", "to remove it: muster node remove w1"),
-        ("EtcdSpaceAvailable", "NearQuota", "close to its quota", "muster etcd defragment prod"),
+        ("EtcdSpaceAvailable", "NearQuota", "close to its quota", "muster cluster etcd defragment prod"),
         ("APIServersReady", "CrashLoop", "crash loop on w1", "muster logs w1 --unit kube-apiserver"),
         ("APIAccess", "Forbidden", "can't use the API of prod", "reinstalls its RBAC"),
         ("APIAccess", "Unauthorized", "can't use the API of prod", "cluster rbac prod --link user:NAME"),
@@ -237,7 +237,7 @@ fn drift_is_reported_as_a_problem_but_a_running_rollout_is_not() {
         (Severity::Broken, "prod has drifted from its cluster file on w0")
     );
     assert!(
-        drift.fix_line().contains("muster cluster describe prod") && drift.fix_line().contains("--overwrite-drift")
+        drift.fix_line().contains("muster describe cluster prod") && drift.fix_line().contains("--overwrite-drift")
     );
     for (status, reason, seconds, expected) in [
         (False, "RollingOut", 3600, None),

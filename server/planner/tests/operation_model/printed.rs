@@ -7,7 +7,7 @@ use super::*;
 use muster_server::{clusters, nodes, operations::wire::Renderer};
 
 impl Model {
-    /// Returns the text of `muster status`, `get nodes`, `cluster describe` and `operation list`, and of the last refusal.
+    /// Returns the text of `muster status`, `get nodes`, `describe cluster` and `get operations`, and of the last refusal.
     pub(super) fn printed(&self) -> String {
         let (state, now_ms, mut digests) = (&self.world.state, self.world.now_ms, Digests::default());
         let cluster = clusters::wire::for_verdict(state, self.cluster(), now_ms);
@@ -53,7 +53,7 @@ impl Model {
             Op::Retry(at) => of_node("retry", at),
             Op::Uncordon(at) => of_node("uncordon", at),
             Op::Wipe(at) => of_node("wipe-disk", at),
-            Op::RemoveMember(_) => printed.contains("muster etcd remove"),
+            Op::RemoveMember(_) => printed.contains("muster cluster etcd remove"),
             Op::RetryOperation(number) => printed.contains(&format!("muster operation retry op-{number}")),
             Op::Power(at, PowerAction::Release, _) => of_node("release", at),
             Op::Power(at, PowerAction::Unfence, _) if printed.contains("--now skips this") => {

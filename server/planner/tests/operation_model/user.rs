@@ -94,7 +94,7 @@ pub(super) enum Op {
     EnableOsUpdates,
     Remove(usize, Urgency),
     RemovePoweredOff(usize),
-    /// Removes the machine's member from etcd, as `muster etcd remove` does.
+    /// Removes the machine's member from etcd, as `muster cluster etcd remove` does.
     RemoveMember(usize),
     Uncordon(usize),
     Skip(usize),

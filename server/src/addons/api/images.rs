@@ -43,7 +43,8 @@ pub(super) async fn check(
         return Ok(None);
     }
     let problem = format!("the bundle of {version} lacks {}", images.join(", "));
-    let fix = format!("run `muster bundle create {version} -f FILE`, and then `muster bundle upload --replace`");
+    let fix =
+        format!("run `muster fleet bundle create {version} -f FILE`, and then `muster fleet bundle upload --replace`");
     let numbers = server.store.propose(CheckImages { cluster: cluster.id.clone(), images }).await?;
     let started = download_check::await_jobs(server, &cluster.id, numbers).await;
     let refusal = server.store.read(|state| {

@@ -103,7 +103,7 @@ fn addon_drift_fix(cluster: &Cluster) -> Option<Fix> {
     let is_changed = |addon: &Addon| Difference::of_addon(*addon, "").component == first.component;
     let (addon, name) = ([Addon::Proxy, Addon::Dns].into_iter().find(is_changed)?.name(), &cluster.spec.name);
     Some(fix![
-        "to see the local changes" => "muster cluster describe {name}";
+        "to see the local changes" => "muster describe cluster {name}";
         "to keep them, declare them in an add-on (docs/clusters/add-ons.md); to discard them, on a control plane"
             => "kubeadm upgrade node phase addon {addon}";
     ])

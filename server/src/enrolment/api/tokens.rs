@@ -111,7 +111,7 @@ pub(crate) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
     if bootstrap {
         let why = format!(
             "{id} is a bootstrap token and cannot be renewed: Muster creates one when a node needs it; for a \
-             machine without an agent, run `muster join-command`"
+             machine without an agent, run `muster node join-command`"
         );
         return Err(OperationError::FailedPrecondition(why).into());
     }

@@ -82,7 +82,7 @@ pub(super) fn render(
 ) -> Result<SecretText, OperationError> {
     let spec = &cluster.spec;
     let (settings, role) = node_settings(cluster, record)
-        .ok_or_else(|| anyhow!("token {} was not created by `muster join-command --node-name`", record.id))?;
+        .ok_or_else(|| anyhow!("token {} was not created by `muster node join-command --node-name`", record.id))?;
     let ca = client_identity::ca(cluster).ok_or_else(|| anyhow!("the cluster's stored PKI has no ca.crt"))?;
     let control_plane = match role {
         Role::ControlPlane => Some(JoinControlPlane {

@@ -76,7 +76,7 @@ async fn replacement_machine_waits_until_the_old_etcd_member_is_removed() {
     let node = world.advance_to_etcd_join("machine-new", "cp3", &etcd.address(3)).await;
     assert_eq!(world.node(&node).phase, Phase::WaitingForEtcdLock);
     let message = world.node(&node).message;
-    assert!(message.to_string().contains(&format!("`muster etcd remove prod {}`", named("cp3"))), "{message}");
+    assert!(message.to_string().contains(&format!("`muster cluster etcd remove prod {}`", named("cp3"))), "{message}");
     world.grants(&node).await.expect_err("it would take the old member's place");
 
     let remove = |member| RemoveEtcdMember { cluster: CLUSTER.into(), member, reason: "its disk is new".into() };

@@ -217,7 +217,7 @@ async fn unknown_cluster_and_invalid_token_get_same_response() {
     let of_a_node = world.full_token(&own);
     let fresh = world.full_token(&world.line(Purpose::FileJoinCommand(Role::Worker, None)).await);
     let (status, _, unknown) = served.get("/discovery/v1/clusters/other", None).await;
-    assert!(status == 404 && unknown.contains("muster join-command"), "{unknown}");
+    assert!(status == 404 && unknown.contains("muster node join-command"), "{unknown}");
     assert!(serde_saphyr::from_str::<serde_json::Value>(&unknown).unwrap()["kind"].is_string(), "kubeadm repeats it");
     let wrong = format!("{}.{}", line.token, "x".repeat(16));
     let foreign = format!("zzzzzz.{}", &good[7..]);

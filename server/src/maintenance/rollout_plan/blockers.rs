@@ -92,7 +92,7 @@ fn missing_images(inputs: &Inputs<'_>) -> Option<Problem> {
         bundles.flat_map(|(old, new)| used().filter(|it| old.images.contains(it) && !new.images.contains(it)));
     let names = format_names(missing.cloned().collect::<BTreeSet<_>>().into_iter())?;
     let problem = Problem::of(Kind::SoftwareMissing, format!("the bundle of {version} lacks images of add-ons"));
-    Some(problem.because(names).with_fix(fix!["create it with" => "muster bundle create {version} -f FILE"]))
+    Some(problem.because(names).with_fix(fix!["create it with" => "muster fleet bundle create {version} -f FILE"]))
 }
 
 fn unsupported(what: String) -> Problem {

@@ -197,7 +197,7 @@ fn upgrade_is_blocked_once_for_each_missing_bundle() {
     let mut fixture = Fixture::new();
     fixture.cluster.spec.pools[0].install.software = Some(SoftwareSource::Bundle);
     fixture.state.nodes.values_mut().for_each(|node| node.facts.architecture = "x86_64".into());
-    assert_only_blocker(&fixture.plan(&[NEW]), "muster bundle create v1.36.2 --arch x86_64");
+    assert_only_blocker(&fixture.plan(&[NEW]), "muster fleet bundle create v1.36.2 --arch x86_64");
     fixture.state.nodes.get_mut(&"cp2".into()).unwrap().facts.architecture = "aarch64".into();
     assert_eq!(fixture.plan(&[NEW]).blockers.len(), 2);
 }

@@ -41,7 +41,7 @@ fn outdated_binary_is_rejected_with_upgrade_advice() {
         panic!("it was accepted")
     };
     assert_eq!(refused, StartRejection::VersionTooOld { knows: Version(5), in_force: Version(6) });
-    assert!(refused.advice(2).contains("muster server list"), "{}", refused.advice(2));
+    assert!(refused.advice(2).contains("muster get servers"), "{}", refused.advice(2));
     assert_eq!(
         mk_memory().check_announcement(2, &Announcement { knows: Version(7), ..back }, upgraded),
         StartAnswer::Accepted

@@ -96,7 +96,7 @@ fn leader_view_shows_state_and_lag_of_each_server() {
     assert_eq!((rendered[0].term, rendered[0].index, rendered[0].lag_entries), (Some(3), Some(100), Some(0)));
     assert_eq!((rendered[1].term, rendered[1].index, rendered[1].lag_entries), (Some(3), Some(96), Some(4)));
     assert!(rendered[1].message.contains("4 entries behind"), "{}", rendered[1].message);
-    assert!(rendered[3].message.contains("muster serve"), "{}", rendered[3].message);
+    assert!(rendered[3].message.contains("muster server run"), "{}", rendered[3].message);
     assert_eq!(rendered[4].next, format!("muster server approve 5 --fingerprint sha256:{}", "05".repeat(32)));
     assert_eq!((rendered[0].has_data_keys, rendered[1].has_data_keys), (true, false));
     assert_eq!(rendered[4].requested_from, "192.0.2.7");
@@ -135,7 +135,7 @@ fn server_that_never_started_is_shown_as_approved_rather_than_unreachable() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(4, false, None, None)]);
     let rendered = items(&mk_state(), &status, ServerSelection::One(4));
     assert_eq!(rendered[0].state().as_str_name(), "Approved");
-    assert!(rendered[0].message.contains("muster serve"), "{}", rendered[0].message);
+    assert!(rendered[0].message.contains("muster server run"), "{}", rendered[0].message);
 }
 
 #[test]

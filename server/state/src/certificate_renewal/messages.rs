@@ -27,7 +27,7 @@ messages! {
     even_while_down() = ", even while some are down";
     renewal_requested(how) = "a user requested certificate renewal on all control planes{how}";
     no_fleet() = "there is no fleet yet";
-    ca_rotation_in_progress() = "a CA rotation is already in progress; run `muster ca finish` first";
+    ca_rotation_in_progress() = "a CA rotation is already in progress; run `muster fleet ca finish` first";
     cas_changed_concurrently() = "the fleet's CAs changed concurrently; try again";
     ca_rotation_started() = "the fleet has new CAs; machines, servers and users switch to them when they next connect";
 }

@@ -23,7 +23,7 @@ use crate::{
 #[serde(deny_unknown_fields)]
 pub struct Sweep {}
 
-/// How long expired bootstrap tokens are kept for `muster token list`: 1 day.
+/// How long expired bootstrap tokens are kept for `muster get tokens`: 1 day.
 const DELETED_TOKEN_KEPT_MS: u64 = 24 * 3600 * 1000;
 
 impl Sweep {

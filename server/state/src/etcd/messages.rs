@@ -20,7 +20,7 @@ messages! {
     etcd_member_changed(member) = "the member has changed and is now a {member}";
     etcd_has_no_learner() = "etcd shows no learner";
     etcd_learner_reused() = "etcd's only learner has never started, and its machine is back and will reuse that member";
-    remove_with_muster(name) = "`muster etcd remove {name} …`";
+    remove_with_muster(name) = "`muster cluster etcd remove {name} …`";
     remove_with_etcdctl() = "etcdctl (docs/clusters/replace-control-plane.md)";
     etcd_lock_kept(ids, remedy) =
         "lock etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone";
@@ -45,7 +45,7 @@ messages! {
     former_member_being_removed(id) = "etcd member {id}, which was at this machine's address, is being removed";
     former_member_still_listed(member, name, id) =
         "etcd still lists {member} at this machine's address, but its data is gone; once you are sure that no other \
-         etcd member runs there, run `muster etcd remove {name} {id}`";
+         etcd member runs there, run `muster cluster etcd remove {name} {id}`";
     etcd_join_waits_for_removal(member) = "waiting for the removal of etcd member {member}";
     unstarted() = "unstarted ";
     etcd_member(started, role, id, urls) = "{started}{role} {id} ({urls})";

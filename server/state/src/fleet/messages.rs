@@ -18,7 +18,7 @@ messages! {
     backup_exported(key, caller, server) = "a full backup encrypted to key {key} was released to {caller} by {server}";
     fleet_restored(old, id) =
         "fleet {old} was restored from a backup as {id}; its nodes must enrol and be approved again";
-    restore_command() = "muster restore";
+    restore_command() = "muster fleet restore";
     job_fleet_restored() = "the fleet was restored from a backup";
     record_from_backup() =
         "the node's record comes from a backup, so its machine must enrol again. The agent does so automatically; then \

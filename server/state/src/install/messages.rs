@@ -16,12 +16,12 @@ messages! {
     rebooting_from_disk() = "the operating system is installed; waiting for the machine to reboot from its disk";
     installed_but_network_booted(name) = "the operating system is installed, but the machine has booted from the \
         network again: boot it from its disk, or run `muster node retry {name}` to install again";
-    bundle_missing(version, architecture) = "no bundle for {version} on {architecture}: run `muster bundle create \
-        {version} --arch {architecture} -f cluster.yaml --file bundle.tar`, then `muster bundle upload bundle.tar`";
+    bundle_missing(version, architecture) = "no bundle for {version} on {architecture}: run `muster fleet bundle create \
+        {version} --arch {architecture} -f cluster.yaml --file bundle.tar`, then `muster fleet bundle upload bundle.tar`";
     os_image_missing(name, architecture) = "no OS image {name} for {architecture}: build one with \
-        deploy/image/build.sh, then run `muster os-image upload {name} DIR`";
+        deploy/image/build.sh, then run `muster fleet os-image upload {name} DIR`";
     machine_is_etcd_member(name, cluster, id) = "the machine's disks are not written, because it appears to be the \
-        etcd member {name} of cluster {cluster}: boot it from its disk, or run `muster etcd remove {cluster} {id}`";
+        etcd member {name} of cluster {cluster}: boot it from its disk, or run `muster cluster etcd remove {cluster} {id}`";
     machine_may_be_etcd_member(name, cluster) = "the machine's disks are not written, because it may be the etcd \
         member {name} of cluster {cluster}, whose current members are unknown: boot it from its disk, or repair or \
         restore that cluster";

@@ -5,7 +5,7 @@ use crate::message::messages;
 messages! {
     adopt_needs_initialised_cluster() = "it cannot be adopted, because its cluster has never had a control plane";
     init_lock_held_by_other() =
-        "another node holds the init lock: wait for its result, or run `muster lock release`";
+        "another node holds the init lock: wait for its result, or run `muster node release-lock`";
     already_joining() = "it has already joined or is joining";
     agent_never_connected() = "its agent has not connected yet";
     adoption_started(attempt) = "attempt {attempt} started: adopting the running Node";

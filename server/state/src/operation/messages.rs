@@ -8,7 +8,7 @@ messages! {
     operation_incomplete(kind, nodes) = "the {kind} did not complete on {nodes}";
     operation_cancelled(kind) = "the {kind} was cancelled";
     operation_aborted(cause) = "the result is unknown: {cause}";
-    operation_has_ended() = "has already ended; `muster operation list` shows its outcome";
+    operation_has_ended() = "has already ended; `muster get operations` shows its outcome";
     operation_not_cancellable() = "is of a kind that cannot be cancelled";
     operation_has_no_failure() = "has no failed step";
     retry_on_control_plane() = "a retry would repeat work on a control plane";

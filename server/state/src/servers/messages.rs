@@ -24,7 +24,7 @@ messages! {
         "user {name} is kept because it is the last administrator: add another one, then revoke this one";
     only_voter() = "it is the only voter; promote another server first";
     only_data_key_holder() =
-        "it is the only voter that has the data keys; wait until another one has them (`muster server list`)";
+        "it is the only voter that has the data keys; wait until another one has them (`muster get servers`)";
     server_sealing_key_changed() =
         "its earlier join request had a different encryption key; remove the server, then join it with new keys";
     pending_servers() = "servers pending approval";

@@ -41,7 +41,7 @@ fn machine_of_a_control_plane_is_guarded_until_etcd_is_observed_without_it() {
             world.done(forget(&"03node".into()));
         }
         let node = world.boot_with_new_keys(3, 20, false);
-        assert_guarded(&mut world, &node, "muster etcd remove c1 id-cp3");
+        assert_guarded(&mut world, &node, "muster cluster etcd remove c1 id-cp3");
         lose_etcd(&mut world);
         assert_guarded(&mut world, &node, "may be the etcd member cp3");
         observe(&mut world, &["cp1", "cp2"]);

@@ -42,7 +42,7 @@ next_release() {
 }
 install_binary() { agent_binary "$2" | node exec "$1" install /dev/stdin "${3:-$PROGRAM}"; } # NODE VERSION [PATH]
 
-upgrade_agents() { muster agent upgrade "$RELEASE" --yes --timeout 3m "$@"; }
+upgrade_agents() { muster fleet agent upgrade "$RELEASE" --yes --timeout 3m "$@"; }
 # Starts the upgrade of `lab`, and sets OPERATION.
 start_upgrade() { OPERATION=$(upgrade_agents --cluster lab --no-wait -o json "$@" | jq -er .id); } # [NODE]
 await_operation() { muster operation wait "$OPERATION" --timeout 3m; }

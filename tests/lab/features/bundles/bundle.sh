@@ -4,7 +4,7 @@
 # The machines first wait for the bundle. The cluster has one worker, and one control plane or, with `ha`, three.
 # Without `ha`, the section `upgrade` adds two workers, so that n4 downloads its binaries during the rollout.
 #
-#   create               `bundle create` resumes, repairs its cache, and refuses a wrong checksum and a missing image
+#   create               `fleet bundle create` resumes, repairs its cache, and refuses a wrong checksum and a missing image
 #   damaged              a damaged bundle is refused, and nothing changes
 #   garbage-collection   under disk pressure the kubelet deletes an unused image, but none of the bundle's
 #   power-cut            the worker returns after a power cut
@@ -98,14 +98,14 @@ test_damaged() {
   overwrite() { dd of="$BUNDLE" bs=1 seek="$offset" conv=notrunc status=none; }
   dd if="$BUNDLE" of="$WORK/original" bs=1 skip="$offset" count=6 status=none
   printf damage | overwrite
-  check_fails "a bundle with damage in its last file is refused" muster bundle upload "$BUNDLE"
+  check_fails "a bundle with damage in its last file is refused" muster fleet bundle upload "$BUNDLE"
   check_output 'control-plane-images\.tar'
   overwrite <"$WORK/original"
   head -c 100M "$BUNDLE" >"$WORK/truncated.tar"
-  check_fails "a truncated bundle is refused" muster bundle upload "$WORK/truncated.tar"
+  check_fails "a truncated bundle is refused" muster fleet bundle upload "$WORK/truncated.tar"
   check_output 'has [0-9]+ bytes instead of [0-9]+'
   rm "$WORK/truncated.tar"
-  check "no bundle is listed" "$(muster bundle list -o json | jq '.items | length')" 0
+  check "no bundle is listed" "$(muster get bundles -o json | jq '.items | length')" 0
   for name in "${PLANES[@]}" "${WORKERS[@]}"; do check "$name is unchanged" "$(software "$name")" none; done
 }
 
@@ -149,7 +149,7 @@ test_addon() {
   printf '# Not used by any add-on\n%s\n' "$SPARE" >"$WORK/images.txt"
   create_bundle "${KUBERNETES#v}" "$WORK/extra.tar" -f "$WORK/cluster.yaml" --image-list "$WORK/images.txt" | tee "$WORK/output"
   check_output "${SPARE#*@}"
-  muster bundle upload "$WORK/extra.tar" --replace
+  muster fleet bundle upload "$WORK/extra.tar" --replace
   rm "$WORK/extra.tar"
   muster cluster apply -f "$WORK/cluster.yaml"
   check_succeeds "the add-on becomes ready" muster wait cluster/lab --for condition=AddonsReady --timeout 3m
@@ -177,10 +177,10 @@ test_runtime() {
   (cd "${file%/*}" && sha256sum runc.amd64) >"${file%.*}.sha256sum"
   MIRROR=$mirror create_bundle "${KUBERNETES#v}" "$WORK/runtime.tar" -f "$WORK/cluster.yaml" --image "$SPARE" >/dev/null
   boot=$(boot_id n4)
-  muster bundle upload "$WORK/runtime.tar" --replace
+  muster fleet bundle upload "$WORK/runtime.tar" --replace
   rm -r "$mirror" "$WORK"/{containerd,runtime.tar}
   check_consistently 15 "no patch starts by itself" null last_patch .id
-  capture muster cluster describe lab
+  capture muster describe cluster lab
   check_output 'muster node patch --runtime'
   check_succeeds "a requested patch completes" muster node patch "${PLANES[@]}" "${WORKERS[@]}" --runtime --yes --timeout 10m
   for name in "${PLANES[@]}" "${WORKERS[@]}"; do check "$name runs the new containerd, and has the new runc" "$(marks "$name")" "replaced replaced"; done
@@ -191,22 +191,22 @@ test_runtime() {
 test_upgrade() {
   local name
   check_fails "an upgrade is refused without its bundle" upgrade --dry-run
-  check_output 'muster bundle'
+  check_output 'muster fleet bundle'
   if is_selected addon; then
     create_bundle "$TO" "$WORK/next.tar" >/dev/null
-    muster bundle upload "$WORK/next.tar"
+    muster fleet bundle upload "$WORK/next.tar"
     rm "$WORK/next.tar"
     check_fails "an upgrade is refused with a bundle that lacks the add-ons' images" upgrade --dry-run
     check_output 'lacks images of add-ons'
   fi
   create_bundle "$TO" "$WORK/next.tar" -f "$WORK/cluster.yaml"
-  muster bundle upload "$WORK/next.tar" --replace
+  muster fleet bundle upload "$WORK/next.tar" --replace
   rm "$WORK/next.tar"
   begin; until_done 15
   sed -i "s/version: v[0-9.]*/version: v$TO/" "$WORK/cluster.yaml"
   verify_upgraded ''
   [ "${#WORKERS[@]}" = 1 ] ||
-    check "n4 first got only kubeadm and its images" "$(count 'prepare-images +Done .*fetched kubeadm and' muster job list n4)" 1
+    check "n4 first got only kubeadm and its images" "$(count 'prepare-images +Done .*fetched kubeadm and' muster get jobs --node n4)" 1
   for name in "${PLANES[@]}" "${WORKERS[@]}"; do
     check_eventually 30 "$name runs the second bundle's containerd" "$(mirrored_containerd "$TO")" running_containerd "$name"
   done
@@ -264,14 +264,14 @@ apply "$WORK/given.yaml" "${PLANES[@]}" "${WORKERS[@]}" n5 n6 n7
 agents "${PLANES[@]}" "${WORKERS[@]}"
 first_bundle "$BUNDLE"
 for NAME in "${PLANES[@]}" "${WORKERS[@]}"; do
-  check_eventually 60 "$NAME says how to upload the bundle" yes describe_matches "$NAME" 'muster bundle upload'
+  check_eventually 60 "$NAME says how to upload the bundle" yes describe_matches "$NAME" 'muster fleet bundle upload'
   check "$NAME has no Kubernetes or container runtime" "$(software "$NAME")" none
 done
 AFTER_FORMING=("${SECTIONS[@]:2}") SECTIONS=("${SECTIONS[@]:0:2}")
 run_sections
 
 section "the cluster forms from the bundle"
-muster bundle upload "$BUNDLE"
+muster fleet bundle upload "$BUNDLE"
 rm "$BUNDLE"
 muster wait cluster/lab --for "control-planes=$PLANE_COUNT,workers=${#WORKERS[@]}" --timeout 8m 2>&1 | tail -n 1
 wait_for_observer

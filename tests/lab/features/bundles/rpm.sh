@@ -18,7 +18,7 @@ rpm_machine() { SHARE=$MIRROR MANAGER=${MANAGERS[$1]} machine "$1"; }           
 versions() { node exec "$1" rpm --query --queryformat '%{VERSION}\n' kubeadm kubelet kubectl | xargs; } # NODE
 set_repository() { sed -i "s|url: \"[^\"]*{version}|url: \"$1/{version}|" "$WORK/cluster.yaml"; muster cluster apply -f "$WORK/cluster.yaml" --yes; }
 
-# Writes an archive as `muster bundle create` does for an image that is pinned by digest: its index also lists a platform whose blobs it lacks.
+# Writes an archive as `muster fleet bundle create` does for an image that is pinned by digest: its index also lists a platform whose blobs it lacks.
 write_indexed_archive() ( # FILE
   local index
   "$HERE/prepare/images/pack.py" "$WORK/single.tar" "$INDEXED" "/bin/sh=$K8S_LAB/../debian/usr/bin/busybox"

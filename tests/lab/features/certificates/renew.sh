@@ -71,7 +71,7 @@ LAST_END=$(all_certificates | tail -n 1 | cut -d' ' -f1) STEADY=$(pids etcd kube
 for round in 1 2; do
   section "renewal $round, automatic"
   BEFORE=$(for n in "${NODES[@]}"; do echo "$(pid "$n" kube-controller-manager) $(pid "$n" kube-scheduler)"; done)
-  retry $((LIFE + 120)) renewed $((round * 3)) || { muster cluster describe lab; muster job list; exit 1; }
+  retry $((LIFE + 120)) renewed $((round * 3)) || { muster describe cluster lab; muster get jobs; exit 1; }
   check_round "${NODES[@]}"
   check "etcd and the API servers were not restarted" "$(pids etcd kube-apiserver)" "$STEADY"
   check "controller managers and schedulers were" "$(for n in "${NODES[@]}"; do
@@ -108,8 +108,8 @@ works "n3: the API server is back with the new one" serves n3 6443 apiserver.crt
 
 check_longest_outage api 6 "$OBSERVED_SINCE"
 check "no renewal has failed" "$(count 'renew-certificates\) failed' muster events)" 0
-muster job list | grep -E 'KIND|renew-certificates'
-muster cluster describe lab | sed -n '/^Certificates of/,+4p'
+muster get jobs | grep -E 'KIND|renew-certificates'
+muster describe cluster lab | sed -n '/^Certificates of/,+4p'
 
 if [ -n "${RUN_OUT:-}" ]; then
   section "no agent runs until all certificates have expired, and that of the kubelet of n2 too"

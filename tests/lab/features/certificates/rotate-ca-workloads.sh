@@ -104,7 +104,7 @@ section "the rotation"
 check_succeeds "the certificates are reissued" rotate --until reissue
 refresh_observer
 check_succeeds "the last pass is requested" rotate --no-wait
-operation=$(muster operation list -o json | jq -r '[.items[].id] | max_by(.[3:] | tonumber)')
+operation=$(muster get operations -o json | jq -r '[.items[].id] | max_by(.[3:] | tonumber)')
 require 120 "a Deployment is restarted" is_restarted reverted
 kubectl patch deployment reverted --type json -p '[{ "op": "remove", "path": "/spec/template/metadata/annotations" }]'
 require 30 "the slow Deployment is restarted" is_restarted slow

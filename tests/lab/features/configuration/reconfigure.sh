@@ -251,7 +251,7 @@ test_node-down() {
     check "the rollout ends without the Node" "$STATUS" 0
   else
     # `muster status` reports what a rollout waits for only after 30 minutes.
-    capture muster cluster describe lab
+    capture muster describe cluster lab
     check_output 'Node n2 is not Ready'
   fi
   check "the status names the stopped kubelet" "$({ muster status -o json || true; } | first_problem | grep -c '^KubeletDown: .*n2')" 1

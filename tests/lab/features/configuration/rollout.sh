@@ -125,7 +125,7 @@ configuration() {
   check "it has its pool's maxPods from the start" "$(pod_capacity n6)" 150
   check "its kubelet has the same settings as the others" "$(diff <(kubelet_file n5) <(kubelet_file n6))" ""
   check_succeeds "the cluster matches the file" wait_until_ready
-  check "the new worker needed no update" "$(count update-kubelet muster job list n6)" 0
+  check "the new worker needed no update" "$(count update-kubelet muster get jobs --node n6)" 0
   check_no_drift
   verify_cluster 3 3
 }

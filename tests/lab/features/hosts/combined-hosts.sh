@@ -59,7 +59,7 @@ test_domains() {
   muster cluster pause lab
   muster node patch "${NODES[@]}" --yes --no-wait
   check_consistently 20 "a paused cluster drains no node" / cordons
-  capture muster operation describe "$(last_patch .id)"
+  capture muster describe operation "$(last_patch .id)"
   check_output paused
   muster cluster resume lab
   check_succeeds "the patch completes" wait_for_patch

@@ -76,7 +76,7 @@ findings() { # NODE
     | select(.check | test("Automatic|Firewall|Forward|NameServers|NetworkManager"))'
 }
 checks() { findings "$1" | jq -r '.check + if .fatal then "!" else "" end' | sort | xargs; } # NODE: errors end with !
-has_inspected() { [ "$(count ' inspect +(Waiting|Running)' muster job list "$1")" = 0 ]; }   # NODE
+has_inspected() { [ "$(count ' inspect +(Waiting|Running)' muster get jobs --node "$1")" = 0 ]; }   # NODE
 inspect() { muster node inspect "$1" &>/dev/null && retry 30 has_inspected "$1" && checks "$1"; } # NODE
 # Runs the commands in the fixes of a node's findings, as they are printed.
 run_fixes() { # NODE CHECK-PATTERN
@@ -156,14 +156,14 @@ test_patch() {
   boots=("$(boot_id n1)" "$(boot_id n2)")
   muster cluster pause lab
   muster node patch n1 n2 --yes --no-wait
-  for name in n1 n2; do check_eventually 120 "$name has downloaded" 1 count 'prepare-patch +Done' muster job list $name; done
+  for name in n1 n2; do check_eventually 120 "$name has downloaded" 1 count 'prepare-patch +Done' muster get jobs --node $name; done
   maintainer_script postinst <<<'touch /run/holding; while [ -e /run/holding ]; do sleep 0.2; done'
   deb_package lab-security lab-slow 2; publish lab-security
   node exec n2 sh -c 'apt-get -qq update && systemctl start --no-block apt-daily-upgrade'
   require 60 "unattended-upgrades holds dpkg's lock" node exec n2 test -e /run/holding
   muster cluster resume lab
-  check_eventually 240 "the patch of n2 begins" 1 count ' patch +(Waiting|Running)' muster job list n2
-  check_consistently 5 "it waits" 1 count ' patch +(Waiting|Running)' muster job list n2
+  check_eventually 240 "the patch of n2 begins" 1 count ' patch +(Waiting|Running)' muster get jobs --node n2
+  check_consistently 5 "it waits" 1 count ' patch +(Waiting|Running)' muster get jobs --node n2
   node exec n2 rm /run/holding
   check_succeeds "the patch completes" muster operation wait "$(last_patch .id)" --timeout 10m
   check "both machines have the library" "$(node exec n1 rpm --query --queryformat '%{VERSION}' lab-library) $(installed n2 lab-library lab-slow)" "3 3 2"

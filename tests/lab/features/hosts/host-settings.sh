@@ -95,10 +95,10 @@ write_cluster() {
 }
 edit() { jq "${@:2}" ".spec |= ($1)" "$WORK/cluster.yaml" >"$WORK/edited.yaml" && mv "$WORK/edited.yaml" "$WORK/cluster.yaml"; } # FILTER [JQ-ARGUMENT…]
 roll_out() { muster cluster apply -f "$WORK/cluster.yaml" --yes --wait "$@" 2>&1 | tee -a "$WORK/commands.log"; } # [ARGUMENT…]
-host_jobs() { muster job list -o json | jq '[.items[] | select(.kind == "update-host") | .id | ltrimstr("job-") | tonumber] | max // 0'; }
+host_jobs() { muster get jobs -o json | jq '[.items[] | select(.kind == "update-host") | .id | ltrimstr("job-") | tonumber] | max // 0'; }
 # Prints the nodes that have got the job update-host since a call of host_jobs.
 updated_since() { # NUMBER
-  muster job list -o json | jq -r --argjson since "$1" '.items[] | select(.kind == "update-host" and (.id | ltrimstr("job-") | tonumber) > $since) | .nodeName' | xargs
+  muster get jobs -o json | jq -r --argjson since "$1" '.items[] | select(.kind == "update-host" and (.id | ltrimstr("job-") | tonumber) > $since) | .nodeName' | xargs
 }
 # Checks that the edited cluster file stops at one node, with a message that matches each pattern.
 check_stops() { # DESCRIPTION NODE PATTERN…
@@ -298,9 +298,9 @@ test_s3() {
   { cat "$WORK/s3/credentials"; echo "HTTP_PROXY=http://site:${PASSWORDS[2]}@192.0.2.1:3128"; } | node exec s1 install -m 600 /dev/stdin /etc/muster/server-proxy.env
   printf '[Service]\nEnvironmentFile=/etc/muster/server-proxy.env\n' | node exec s1 install -D -m 644 /dev/stdin /etc/systemd/system/muster.service.d/proxy.conf
   printf '[backups]\ndestination = "s3://backups/lab?endpoint=http://192.0.2.1:8333"\nrecipient = "%s"\n' \
-    "$(muster backup key "$WORK/backup.key" 2>&1 | grep -om1 'age1[a-z0-9]*')" |
+    "$(muster fleet backup key "$WORK/backup.key" 2>&1 | grep -om1 'age1[a-z0-9]*')" |
     node exec s1 sh -c 'cat >>/etc/muster/server.toml && systemctl daemon-reload && systemctl restart muster'
-  check_succeeds "a backup reaches S3" retry 120 muster backup now
+  check_succeeds "a backup reaches S3" retry 120 muster fleet backup now
   check "it went through the proxy" "$(grep -m1 -c 'CONNECT 192.0.2.1:8333' "$SITE/proxy.log")" 1
 }
 
@@ -308,10 +308,10 @@ check_no_credentials() {
   local name secret
   section "credentials"
   mkdir "$WORK/public"
-  muster support "$WORK/support.tar.gz" >/dev/null
+  muster fleet support "$WORK/support.tar.gz" >/dev/null
   tar -xf "$WORK/support.tar.gz" -C "$WORK/public"
   cp "$WORK"/{commands.log,apply.txt} "$WORK/public"
-  { muster events -o json; muster get clusters -o json; muster job list -o json; muster cluster export lab; kubectl get pods,events -A -o json; } >"$WORK/public/api"
+  { muster events -o json; muster get clusters -o json; muster get jobs -o json; muster cluster export lab; kubectl get pods,events -A -o json; } >"$WORK/public/api"
   for name in s1 "${NODES[@]}"; do node exec "$name" journalctl --all >"$WORK/public/journal-$name"; done
   for name in "${NODES[@]}"; do { muster logs "node/$name"; node exec "$name" systemctl show containerd; } >"$WORK/public/node-$name"; done
   node exec s1 cp -a /var/lib/muster "$WORK/public/data"
@@ -330,7 +330,7 @@ PLAIN=1 machines "${NODES[@]}"
 start_site
 for name in n1 n2; do node exec "$name" sh -c 'echo "deb [trusted=yes] http://192.0.2.1:8000/debian /" >/etc/apt/sources.list'; done
 serve
-muster bundle upload "$WORK/bundle.tar" >/dev/null
+muster fleet bundle upload "$WORK/bundle.tar" >/dev/null
 rm "$WORK/bundle.tar"
 cp "$SITE/second-ca.pem" "$WORK/ca.pem"
 echo wrong-password >"$WORK/password"

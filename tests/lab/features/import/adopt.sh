@@ -188,13 +188,13 @@ test_rotation() {
 
 test_endpoint() {
   local endpoint=192.0.2.1:6443
-  check_fails "no control plane can be added yet" muster join-command --cluster lab --role control-plane --node-name n3
+  check_fails "no control plane can be added yet" muster node join-command --cluster lab --role control-plane --node-name n3
   check_output "has no controlPlaneEndpoint"
   edit_spec ".kubernetes.endpoint = \"$endpoint\""
   roll_out
   check "the ConfigMaps name the load balancer" "$(published_endpoints)" "$endpoint $endpoint $endpoint"
   check "so do admin.conf and the worker's kubelet.conf" "$(server_in n1 admin) $(server_in n2 kubelet)" "$endpoint $endpoint"
-  check "a control plane can be added" "$(count "$endpoint" muster join-command --cluster lab --role control-plane --node-name n3)" 1
+  check "a control plane can be added" "$(count "$endpoint" muster node join-command --cluster lab --role control-plane --node-name n3)" 1
   check_no_drift
 }
 

@@ -112,7 +112,7 @@ convert() {
 
 check_converted() {
   local name endpoint=$VIRTUAL_IP:6443
-  check "the conversion's snapshot is pinned" "$(count 'pinned .upgrade' muster cluster snapshot list lab)" 1
+  check "the conversion's snapshot is pinned" "$(count 'pinned .upgrade' muster get snapshots --cluster lab)" 1
   check "etcd has the same three voters" "$(member_ids)" "$MEMBERS"
   check "the kubelets have the same settings" "$(diff <(echo "$SETTINGS") <(kubelet_settings))" ""
   for name in "${PLANES[@]}"; do

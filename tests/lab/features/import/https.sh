@@ -19,7 +19,7 @@ settings() { # LINE...: restarts the server with these lines under [discovery]
 }
 line() { # NODE ARGUMENT...
   local node=$1; shift
-  muster join-command --cluster old --node-name "$node" "$@" >"$WORK/line-$node" 2>"$WORK/said-$node"
+  muster node join-command --cluster old --node-name "$node" "$@" >"$WORK/line-$node" 2>"$WORK/said-$node"
   hide <"$WORK/line-$node"; hide <"$WORK/said-$node"
 }
 join_n3() { run_join_command n3 "$WORK/line-wrong" 60 | hide; }
@@ -35,14 +35,14 @@ section "a cluster made by kubeadm init alone"
 for_each boot n1 n2 n3 n4
 kubeadm_init; copy_credentials
 
-section "muster serve, cluster import, and cluster-info closed"
+section "muster server run, cluster import, and cluster-info closed"
 serve; settings
 muster cluster import old --kubeconfig "$WORK/admin.conf" --pki "$WORK/pki"
 with_lab_version "$HERE/features/import/https.yaml" >"$WORK/https.yaml"
 muster cluster apply -f "$WORK/https.yaml"
 check_eventually 60 "cluster-info is closed" 403 cluster_info
-retry 60 count '^cluster-info: *closed' muster cluster describe old
-check_fails "no join command is printed that needs cluster-info" muster join-command --cluster old --node-name n2
+retry 60 count '^cluster-info: *closed' muster describe cluster old
+check_fails "no join command is printed that needs cluster-info" muster node join-command --cluster old --node-name n2
 check_output 'cluster-info of cluster old is not public'
 
 section "what the server gives"
@@ -84,6 +84,6 @@ etcd_members
 muster events --cluster old | grep -E 'SecretsReleased|CsrApproved' | hide
 
 section "secrets"
-rm "$WORK"/line-*; muster cluster describe old -o json >"$WORK/describe.json"
+rm "$WORK"/line-*; muster describe cluster old -o json >"$WORK/describe.json"
 # shellcheck disable=SC2119 # no machine has an agent
 scan_for_secrets

@@ -14,7 +14,7 @@ section "a cluster made by kubeadm init alone"
 node up n1; kubeadm_init; copy_credentials
 machines n2 n3
 
-section "muster serve"
+section "muster server run"
 serve
 
 section "what is refused"
@@ -29,7 +29,7 @@ check_output '"192.0.2.99:6443" here, but'
 section "muster cluster import"
 if [ -n "${WORKERS_ONLY:-}" ]; then
   muster cluster import old --kubeconfig "$WORK/admin.conf"
-  check_fails "no control plane can join without the PKI" muster join-command --cluster old --role control-plane
+  check_fails "no control plane can join without the PKI" muster node join-command --cluster old --role control-plane
   check_output 'does not have the keys of cluster old'
   python3 - "$HERE/features/import/import.yaml" >"$WORK/import.yaml" <<'P'
 import re, sys
@@ -48,12 +48,12 @@ agents "${NEW[@]}"
 section "muster wait"
 muster wait cluster/old --for "$([ -n "${WORKERS_ONLY:-}" ] || echo control-planes=1,)workers=1" --timeout 10m
 echo "all Ready after $(( $(date +%s) - START )) s"
-muster cluster describe old
+muster describe cluster old
 for n in "${NEW[@]}"; do muster describe node "$n"; done
-muster token list
+muster get tokens
 
 section "join commands for a machine without an agent: an expired one, then a new one"
-muster join-command --cluster old --node-name n4 --ttl 1m >"$WORK/line-before" 2>"$WORK/line-before.err"
+muster node join-command --cluster old --node-name n4 --ttl 1m >"$WORK/line-before" 2>"$WORK/line-before.err"
 check_eventually 30 "the cluster has the token" 1 has_token "$(token_id "$WORK/line-before")"
 node up n4
 check_eventually 180 "the token expires" 0 has_token "$(token_id "$WORK/line-before")"
@@ -61,7 +61,7 @@ check_eventually 180 "the token expires" 0 has_token "$(token_id "$WORK/line-bef
 run_join_command n4 "$WORK/line-before" 20 | tail -4 || true
 check "n4 has not joined with it" "$(count ^node/n4 kubectl get nodes -o name)" 0
 node exec n4 pkill -x kubeadm || true; node exec n4 kubeadm reset -f >/dev/null 2>&1 || true
-muster join-command --cluster old --node-name n4 >"$WORK/line-after"
+muster node join-command --cluster old --node-name n4 >"$WORK/line-after"
 [ "$(token_id "$WORK/line-before")" != "$(token_id "$WORK/line-after")" ]
 redacted "$WORK/line-after"
 run_join_command n4 "$WORK/line-after" 120 | tail -4
@@ -77,14 +77,14 @@ etcd_members
 
 if [ -z "${WORKERS_ONLY:-}" ]; then
   check "with the CA key, Muster has its own identity" "$(kubectl auth can-i watch nodes --as muster --as-group muster:controller)" yes
-  check "and does not use admin.conf" "$(count '^Credentials:' muster cluster describe old)" 0
+  check "and does not use admin.conf" "$(count '^Credentials:' muster describe cluster old)" 0
 fi
 
 section "the same credentials again"
 muster cluster credentials old --kubeconfig "$WORK/admin.conf"
 check_eventually 30 "Muster reaches the API" True/Connected condition APIAccess old
-muster cluster describe old | grep '^Credentials:'
+muster describe cluster old | grep '^Credentials:'
 
 section "secrets"
-muster cluster describe old -o json >"$WORK/describe.json"
+muster describe cluster old -o json >"$WORK/describe.json"
 scan_for_secrets "${NEW[@]}"

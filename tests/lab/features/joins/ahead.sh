@@ -12,7 +12,7 @@ OLD=192.0.2.11:6443 NEW=192.0.2.10:6443 WAIT=${WAIT:-330}
 # shellcheck source=tests/lab/upgrade/configuration.sh
 . "$HERE/upgrade/configuration.sh"
 line() { # NODE ARGUMENT...: saves the node's join command to a file, and prints its messages
-  muster join-command --cluster lab --node-name "$@" >"$WORK/join-$1"
+  muster node join-command --cluster lab --node-name "$@" >"$WORK/join-$1"
 }
 join() { run_join_command "$1" "$WORK/join-$1" $((WAIT + 600)) >"$WORK/joined-$1.log"; } # NODE
 

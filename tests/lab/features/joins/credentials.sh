@@ -11,7 +11,7 @@ NODES=(n1 n2 n3 n4 n5)
 section "five machines"
 machines "${NODES[@]}"
 
-section "muster serve"
+section "muster server run"
 serve
 
 section "muster cluster apply"
@@ -43,10 +43,10 @@ check "workers have their pool's taint" "$(kubectl get nodes -o jsonpath='{.item
 check "no Secret is left: no bootstrap token, no kubeadm-certs" "$(count . kubectl -n kube-system get secrets -o name)" 0
 check_approvals
 check "cluster-info is closed to everybody" "$(cluster_info)" 403
-etcd_members; muster etcd list lab
+etcd_members; muster get etcd-members --cluster lab
 section "the chain of a control plane and of a worker: hardware, key, token, request, Node"
 muster describe node n3; muster describe node n5
-muster describe cluster lab; muster token list
+muster describe cluster lab; muster get tokens
 verify_cluster 3 2
 section "secrets"
 scan_for_secrets "${NODES[@]}"

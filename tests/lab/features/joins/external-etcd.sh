@@ -31,7 +31,7 @@ apply "$HERE/features/joins/external-etcd.yaml" "${NODES[@]}"
 section "all at once"
 agents "${NODES[@]}"
 muster wait cluster/lab --for control-planes=2,workers=1 --timeout 3m
-muster cluster describe lab | grep -i etcd || true
+muster describe cluster lab | grep -i etcd || true
 
 section "check the cluster"
 kubectl get nodes -o wide

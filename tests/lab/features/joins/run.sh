@@ -44,11 +44,11 @@ muster wait cluster/lab --for control-planes=2,workers=2 --timeout 15m
 echo "all Ready after $(( $(date +%s) - START )) s"
 muster get nodes -o wide
 muster describe node n2
-muster get locks; muster token list
+muster get locks; muster get tokens
 
 section "join-command, run by a machine without an agent"
 node up n5
-muster join-command --cluster lab --node-name n5 >"$WORK/join-line"
+muster node join-command --cluster lab --node-name n5 >"$WORK/join-line"
 redacted "$WORK/join-line"
 
 section "the certificates of n2 are renewed meanwhile"
@@ -76,7 +76,7 @@ set_worker_fields() { # FIELD...: applies the cluster file with these extra fiel
 labels_and_taints() {
   kubectl get node n4 -o jsonpath='{.metadata.labels.rack},{.metadata.labels.node-role\.kubernetes\.io/gpu},{.spec.taints[?(@.effect=="PreferNoSchedule")].key}'
 }
-inspected() { muster job list n3 | grep -c 'inspect  *Done .*kubelet v1\.' || true; }
+inspected() { muster get jobs --node n3 | grep -c 'inspect  *Done .*kubelet v1\.' || true; }
 kubectl taint node n4 foreign:PreferNoSchedule # as somebody else would
 set_worker_fields 'labels: { rack: r7, node-role.kubernetes.io/gpu: big }' 'taints: ["batch:PreferNoSchedule"]'
 check_eventually 90 "a Node that exists gets its pool's new labels and taint" "r7,big,foreign batch" labels_and_taints
@@ -84,13 +84,13 @@ set_worker_fields 'labels: { rack: r8 }'
 check_eventually 90 "it loses those that left the pool, and keeps what others gave it" "r8,,foreign" labels_and_taints
 muster node inspect n3
 check_eventually 90 "a worker does the job that was ordered" 1 inspected
-renewed() { muster job list n2 | grep -c 'renew-certificates  *Done .*restarted: kube-controller-manager, kube-scheduler' || true; }
+renewed() { muster get jobs --node n2 | grep -c 'renew-certificates  *Done .*restarted: kube-controller-manager, kube-scheduler' || true; }
 check_eventually 90 "a control plane has renewed its certificates, and restarted the affected components" 1 renewed
 check "its API server serves a new one" "$([ "$(serial)" != "$SERIAL" ] && echo yes)" yes
 # Before 1.31 kubeadm has no encryptionAlgorithm: it creates RSA keys, and a renewal keeps the type.
 case $KUBERNETES in v1.2?.* | v1.30.*) KEY_TYPE=rsaEncryption ;; *) KEY_TYPE=P-256 ;; esac
 check "its key is of type $KEY_TYPE" "$(node exec n2 openssl x509 -noout -text -in /etc/kubernetes/pki/apiserver.crt | grep -c "$KEY_TYPE")" 1
-muster job list
+muster get jobs
 
 section "a snapshot of etcd is taken and exported"
 muster cluster snapshot take lab

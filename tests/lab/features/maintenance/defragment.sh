@@ -1,5 +1,5 @@
 #!/bin/bash
-# defragment.sh [SECTION…]: tests `muster etcd defragment` on a worker and three control planes, or one for `full` alone. Requires root.
+# defragment.sh [SECTION…]: tests `muster cluster etcd defragment` on a worker and three control planes, or one for `full` alone. Requires root.
 #
 #   automatic  Muster defragments a large database that is mostly free, but only once a maintenance window is configured.
 #   order      The members are defragmented one at a time, the leader last, while the API keeps serving.
@@ -34,7 +34,7 @@ defragmentations() {
       sed -nE "s/.*\"ts\":\"([^\"]*)\".*\"msg\":\"(starting|finished) defragment\".*/\1 $name \2/p"
   done | sort | cut -d' ' -f2-
 }
-newest_defragmentation() { muster operation describe "$(last_operation defragmentation)" -o json | jq -r .outcome; }
+newest_defragmentation() { muster describe operation "$(last_operation defragmentation)" -o json | jq -r .outcome; }
 has_no_space_alarm() { [[ $(etcdctl alarm list) == *NOSPACE* ]]; }
 scheduler_pids() { local name; for name in "${PLANES[@]}"; do node exec "$name" pgrep kube-scheduler || true; done | xargs; }
 has_lost_scheduler() { [ "$(scheduler_pids)" != "$1" ]; } # PIDS
@@ -42,7 +42,7 @@ has_lost_scheduler() { [ "$(scheduler_pids)" != "$1" ]; } # PIDS
 test_automatic() {
   grow_to 110
   etcdctl --command-timeout 60s compact --physical "$(etcd_status '.[0].Status.header.revision')"
-  check_consistently 25 "nothing starts without a maintenance window" 0 count defragmentation muster operation list
+  check_consistently 25 "nothing starts without a maintenance window" 0 count defragmentation muster get operations
   edit_spec ".maintenance = [\"$(date -u -d '1 hour ago' +%H):00-$(date -u -d '2 hours' +%H):00\"]"
   apply_file --yes
   check_eventually 180 "all databases are small" yes are_small
@@ -57,11 +57,11 @@ test_order() {
   grow_to 30
   # By name, n1 would be first.
   [ "$(etcd_leader)" = n1 ] || { CONTROL_PLANE=$(etcd_leader) etcdctl move-leader "$(member_id n1)"; sleep 15; }
-  check_succeeds "the dry run prints the plan" muster etcd defragment lab --dry-run
+  check_succeeds "the dry run prints the plan" muster cluster etcd defragment lab --dry-run
   check_output 'the leader last: n1, n2, n3'
   check "it has changed nothing" "$(defragmentations)" "$before"
   since=$EPOCHREALTIME
-  check_succeeds "the operation succeeds" muster etcd defragment lab --yes --timeout 5m
+  check_succeeds "the operation succeeds" muster cluster etcd defragment lab --yes --timeout 5m
   check "one member at a time, the leader last" "$(defragmentations | tail -n 6 | xargs)" \
     "n2 starting n2 finished n3 starting n3 finished n1 starting n1 finished"
   check "the leader has handed over first" "$(etcd_leader | grep -c '^n[23]$')" 1
@@ -79,8 +79,8 @@ test_full() {
   require 90 "a scheduler has lost its Lease" has_lost_scheduler "$schedulers"
   check_eventually 60 "the cluster has the condition" False/NoSpace condition EtcdWritable
   capture muster status
-  check_output 'muster etcd defragment lab'
-  check_succeeds "the operation succeeds" muster etcd defragment lab --yes --timeout 5m
+  check_output 'muster cluster etcd defragment lab'
+  check_succeeds "the operation succeeds" muster cluster etcd defragment lab --yes --timeout 5m
   check "etcd has no alarm" "$(etcdctl alarm list)" ""
   check "all databases are small" "$(are_small)" yes
   check_succeeds "the cluster takes writes" kubectl create configmap probe

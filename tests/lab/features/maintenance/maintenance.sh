@@ -13,7 +13,7 @@ set_up() { edit_spec 'pool("worker"; .maxUnavailable = 2 | .reboot = "when-requi
 # Its Pod is then rescheduled on its cordoned Node immediately.
 tolerate_taints() { kubectl patch deployment "$1" -p '{"spec":{"template":{"spec":{"tolerations":[{"operator":"Exists"}]}}}}'; } # DEPLOYMENT
 kubelet_pids() { local name; for name in n1 n2 n3; do node exec "$name" pgrep -x kubelet; done; }
-finished_reboots() { count 'reboot +Done' muster job list "$1" || true; } # NODE
+finished_reboots() { count 'reboot +Done' muster get jobs --node "$1" || true; } # NODE
 reboot_events() { count NodeRebooted muster events || true; }
 
 test_drain() {

@@ -62,7 +62,7 @@ serve
 
 section "2. build and upload the image"
 cp "$OS_IMAGE"/{vmlinuz,initrd.img,disk.raw.zst} "$WORK/"
-muster os-image upload debian "$WORK"
+muster fleet os-image upload debian "$WORK"
 rm "$WORK"/{vmlinuz,initrd.img,disk.raw.zst}
 
 section "3. apply the cluster file"
@@ -70,7 +70,7 @@ apply_with_disk '{ maxSize: 1T }'
 
 section "4. create and upload the bundle"
 create_bundle "${KUBERNETES#v}" "$WORK/bundle.tar" -f "$WORK/cluster.yaml"
-muster bundle upload "$WORK/bundle.tar"
+muster fleet bundle upload "$WORK/bundle.tar"
 rm "$WORK/bundle.tar"
 in_lab iptables --append INPUT --protocol tcp --dport 443 --jump REJECT
 

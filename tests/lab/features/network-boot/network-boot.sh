@@ -1,5 +1,5 @@
 #!/bin/bash
-# network-boot.sh: tests the path from `muster serve` to a Ready diskless machine. Requires root, and the output of
+# network-boot.sh: tests the path from `muster server run` to a Ready diskless machine. Requires root, and the output of
 # `RELEASE=yes tests/network-boot/prepare.sh` in $MUSTER_NETWORK_BOOT, to which it adds an image that can join a cluster.
 # Packages: qemu-system-x86 dnsmasq-base busybox-static openssh-client, and those of tests/network-boot/image.sh.
 #
@@ -61,7 +61,7 @@ server_host s1
 tar -C "$FILES/release" -c . | node exec s1 sh -c 'rm -r /usr/lib/muster/boot/*; tar -C /usr/lib/muster/boot -x'
 boot_empty n1
 
-section "muster serve"
+section "muster server run"
 serve; network; power_on; START=$(date +%s)
 run_logged muster cluster create prod --endpoint k8s.prod:6443 --kubernetes "$KUBERNETES"
 with_lab_version "$HERE/features/network-boot/network-boot.yaml" >"$WORK/network-boot.yaml"
@@ -103,7 +103,7 @@ section "and again, when etcd has a learner for it"
 RETRY_INTERVAL=0 retry 120 has_members 2; node down n2
 etcd_members
 boot_empty n2; request_approval n2
-check_eventually 30 "Muster lists the learner" 1 count learner muster etcd list prod
+check_eventually 30 "Muster lists the learner" 1 count learner muster get etcd-members --cluster prod
 run_logged muster node remove cp2 --forget --yes
 printed
 run_logged muster wait "node/$ID" --for phase=Ready --timeout 5m

@@ -108,7 +108,7 @@ power_on
 RETRY_INTERVAL=10 require 1200 "the VM waits for approval" find_pending
 require 60 "its console shows its key" grep -a key=sha256: "$WORK/console"
 check_eventually 60 "the operation names the command for the approval" 1 count 'muster node approve ID --pool worker --name n2' \
-  muster operation describe "$OPERATION"
+  muster describe operation "$OPERATION"
 muster node approve "$ID" --pool worker --name n2 --fingerprint "$(grep -aom1 'key=sha256:[0-9a-f]*' "$WORK/console" | cut -d= -f2)"
 
 section "overwrite the system disk, without a further command"

@@ -69,7 +69,7 @@ muster cluster pause lab
 muster node patch n2 n3 n4 n5 --yes --no-wait
 # The canaries n2 and n4 have lab-fix already, so n3 and n5 download a second time.
 for NAME in n2:2 n3:2 n4:2 n5:2; do
-  check_eventually 120 "${NAME%:*} has downloaded" "${NAME#*:}" count 'prepare-patch +Done' muster job list "${NAME%:*}"
+  check_eventually 120 "${NAME%:*} has downloaded" "${NAME#*:}" count 'prepare-patch +Done' muster get jobs --node "${NAME%:*}"
 done
 rm -r "$UPDATES"
 package lab-tool 3; package lab-dependency 3; publish

@@ -68,7 +68,7 @@ check_broken_kernel --pool worker
 muster operation retry "$(last_patch .id)"
 check_fails "a retry does not pass the kernel on" muster operation wait "$(last_patch .id)" --timeout 10m
 check_output 'has no tries left'
-check "the other worker has downloaded it, but is not patched" "$(count 'prepare-patch +Done' muster job list n2) $(installed n2 lab-kernel)" "1 1"
+check "the other worker has downloaded it, but is not patched" "$(count 'prepare-patch +Done' muster get jobs --node n2) $(installed n2 lab-kernel)" "1 1"
 muster operation cancel "$(last_patch .id)" --yes
 check_eventually 60 "a cancellation uncordons the canary" / cordons
 verify_cluster 1 2

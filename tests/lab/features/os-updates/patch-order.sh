@@ -78,7 +78,7 @@ require 60 "the patch starts" has_new_patch
 check_succeeds "it completes" muster operation wait "$(last_patch .id)" --timeout 10m
 for NAME in n2 n3; do
   check "$NAME has only the soaked versions" "$(installed $NAME lab-base lab-dependency lab-late lab-tool)" "2 2 1 2"
-  check "it has downloaded once" "$(count 'prepare-patch +Done' muster job list $NAME)" 1
+  check "it has downloaded once" "$(count 'prepare-patch +Done' muster get jobs --node $NAME)" 1
 done
 
 section "an update that staging never gets"

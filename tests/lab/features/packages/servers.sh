@@ -39,22 +39,22 @@ for n in 1 2; do muster -q server token create | on_node tee "/root/token-$n" >/
 kubectl -n muster create secret generic muster-join --from-file=muster-1=/root/token-1 --from-file=muster-2=/root/token-2 \
   --from-literal=ca="$(muster status | sed -n 's/^Root pin: *//p')"
 apply fleet
-has_two_pending() { [ "$(muster server list | grep -c Pending)" = 2 ]; }
+has_two_pending() { [ "$(muster get servers | grep -c Pending)" = 2 ]; }
 retry 300 has_two_pending
-muster server list
+muster get servers
 for n in 2 3; do muster server approve $n --yes --fingerprint "$(muster describe server $n | grep -om1 'sha256:[0-9a-f]\{64\}')"; done
-learners() { [ "$(muster server list | grep -c Learner)" = 2 ]; }
+learners() { [ "$(muster get servers | grep -c Learner)" = 2 ]; }
 retry 300 learners
 for n in 2 3; do retry 60 muster server promote $n; done
 # The fleet's template adds an init container, so muster-0, which runs the commands, is replaced once the others are available.
 kubectl -n muster rollout status statefulset muster --timeout 10m
 retry 300 has_three_voters
-muster server list
+muster get servers
 kubectl -n muster get pods,pdb -o wide
 
 section "one server after the other is restarted"
 kubectl -n muster rollout restart statefulset muster
 kubectl -n muster rollout status statefulset muster --timeout 10m
 retry 300 has_three_voters
-muster server list
+muster get servers
 verify_cluster 1 0

@@ -39,7 +39,7 @@ section "the machine comes back with nothing on its disk"
 machine "$DEAD"; new_token "$DEAD" cp; agent "$DEAD"
 muster wait cluster/lab --for control-planes=3 --timeout 5m
 check "three members vote" "$(members)" "n1 n2 n3"
-muster etcd list lab
+muster get etcd-members --cluster lab
 
 section "a voter is destroyed, and its machine is reinstalled: same hardware, other keys"
 ADDRESS_OF_N2=$(node exec n2 cat /sys/class/net/eth0/address); node down n2
@@ -56,7 +56,7 @@ retry 120 muster node replace n2 --with "$ID" --name n2 --powered-off --dry-run
 muster node replace n2 --with "$ID" --name n2 --powered-off --reason "its machine was reinstalled" -y
 muster wait cluster/lab --for control-planes=3 --timeout 6m
 check "three members vote, and no old one is left" "$(members)" "n1 n2 n3"
-muster etcd list lab; muster get nodes -o wide
+muster get etcd-members --cluster lab; muster get nodes -o wide
 verify_cluster 3 0
 
 section "the machine of the endpoint dies"

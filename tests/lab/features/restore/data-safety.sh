@@ -22,7 +22,7 @@ SECTIONS=(bad-kubelet forbidden-probe pins older-data manual-restore empty-etcd 
 probe_pods() { kubectl -n kube-system get pods -l muster/probe -o name; }
 started_probes() { kubectl -n kube-system get events --field-selector involvedObject.name=muster-probe-n4,reason=Started -o json | jq '[.items[].involvedObject.uid] | unique | length'; }
 ready_replicas() { kubectl get deployment app -o 'jsonpath={.status.readyReplicas}'; }
-snapshots() { muster cluster snapshot list lab -o json | jq -r ".items[] | select($1) | .number"; } # JQ-CONDITION
+snapshots() { muster get snapshots --cluster lab -o json | jq -r ".items[] | select($1) | .number"; } # JQ-CONDITION
 has_good_snapshot_after() { [ "$(snapshots '.suspect | not' | tail -n 1)" -gt "$1" ] && echo yes; } # NUMBER
 pauses() { cluster_field '[.maintenance.safetyPauses[]?.reason] | join(" ")'; }
 # Runs a script on n1 while its kubelet and etcd are stopped, and then reboots the machine.
@@ -85,7 +85,7 @@ END
   edit_spec 'pool("worker"; .kubelet.maxPods = 80)'
   check_succeeds "the rollout succeeds" roll_out
   check_eventually 30 "nothing was rolled back" 80 pod_capacity n4
-  capture muster cluster describe lab
+  capture muster describe cluster lab
   check_output 'probe gate cannot run.*probes are not allowed'
   check "an event says so too" "$(count 'probe gate cannot run' muster events)" 1
   kubectl delete validatingadmissionpolicy,validatingadmissionpolicybinding no-probes
@@ -145,9 +145,9 @@ test_empty-etcd() {
   capture muster status
   check "status does not suggest removing it" "$(grep -c 'node remove' "$WORK/output" || true)" 0
   check "the new snapshot is suspect" "$(snapshots .suspect | tail -n 1)" "$suspect"
-  muster backup "$WORK/paused.muster" --key-file "$WORK/backup.key"
+  muster fleet backup "$WORK/paused.muster" --key-file "$WORK/backup.key"
   check "a fleet backup holds the good snapshot" "$(backed_up_bytes "$WORK/paused.muster")" \
-    "$(muster cluster snapshot list lab -o json | jq -r ".items[] | select(.number == \"$good\").bytes")"
+    "$(muster get snapshots --cluster lab -o json | jq -r ".items[] | select(.number == \"$good\").bytes")"
   check_succeeds "a restore needs no snapshot number" muster cluster restore lab --yes
   check_output "restored from snapshot $good\b"
   forget_writes_since "$since"

@@ -45,11 +45,11 @@ test_site_lost() {
   sed 's/AWS_ACCESS_KEY_ID/aws_access_key_id/; s/AWS_SECRET_ACCESS_KEY/aws_secret_access_key/; 1i[default]' "$WORK/s3/credentials" |
     node exec s1 install -m 600 -o muster /dev/stdin /etc/muster/s3-credentials
   printf '[backups]\ndestination = "%s"\nrecipient = "%s"\ns3_credentials_file = "/etc/muster/s3-credentials"\n' \
-    "$bucket" "$(muster backup key "$WORK/backup.key" 2>&1 | grep -om1 'age1[a-z0-9]*')" |
+    "$bucket" "$(muster fleet backup key "$WORK/backup.key" 2>&1 | grep -om1 'age1[a-z0-9]*')" |
     node exec s1 sh -c 'cat >>/etc/muster/server.toml && systemctl restart muster'
   since=$EPOCHREALTIME
   take_snapshot
-  retry 120 muster backup now
+  retry 120 muster fleet backup now
   for host in /run/muster-lab/n[1236]; do hosts+=("${host##*/}"); done
   for_each destroy s1 "${hosts[@]}"
   server_host s1

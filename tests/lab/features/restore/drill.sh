@@ -57,7 +57,7 @@ test_pass() {
   number=$(take_snapshot)
   check_succeeds "the drill passes" drill
   check "the condition says so" "$(condition RestoreVerified)" True/Passed
-  capture muster cluster snapshot list lab -o json
+  capture muster get snapshots --cluster lab -o json
   check_output 'listed [0-9]{3,} objects of [0-9]{2,} resources, including [1-9][0-9]* Secrets'
   capture muster cluster restore lab --snapshot "$number" --dry-run
   check_output 'Drill:? +passed'
@@ -169,11 +169,11 @@ for name in c{1..2200}; do
 done
 END
   muster cluster snapshot take lab --timeout 15m
-  check "the snapshot has 1 GiB" "$(muster cluster snapshot list lab -o json | jq '.items[-1].bytes | tonumber >= 1073741824')" true
+  check "the snapshot has 1 GiB" "$(muster get snapshots --cluster lab -o json | jq '.items[-1].bytes | tonumber >= 1073741824')" true
   wait_for_observer
   since=$EPOCHREALTIME start=$SECONDS
   check_succeeds "the drill passes" drill --timeout 30m
-  echo "the drill took $((SECONDS - start)) s. $(muster cluster snapshot list lab -o json | jq -r '.items[-1].drill.message')"
+  echo "the drill took $((SECONDS - start)) s. $(muster get snapshots --cluster lab -o json | jq -r '.items[-1].drill.message')"
   check_no_trace "$since"
 }
 

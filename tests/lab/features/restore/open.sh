@@ -103,7 +103,7 @@ recover_shop() {
 test_recover() {
   local start=$EPOCHREALTIME
   recover_shop
-  check "the audit log has the opening" "$(count "OpenSnapshot.*snapshot $SNAPSHOT " muster audit list)" 1
+  check "the audit log has the opening" "$(count "OpenSnapshot.*snapshot $SNAPSHOT " muster fleet audit list)" 1
   check_longest_outage api 2 "$start"
 }
 

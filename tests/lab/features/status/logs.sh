@@ -9,7 +9,7 @@ STANDING_CLUSTER=small
 SECTIONS=(journal static-pods refusals)
 
 read_log() { muster logs "$1" --unit "$2" | tail -n 3 | cut -c1-200; } # NODE UNIT
-has_audit_records() { [ "$(count 'ReadUnitLog.* on node n2' muster audit list)" = "$1" ]; } # NUMBER
+has_audit_records() { [ "$(count 'ReadUnitLog.* on node n2' muster fleet audit list)" = "$1" ]; } # NUMBER
 serves_logs() { read_log "$1" kubelet >/dev/null && echo yes; } # NODE
 journal() { node exec "$1" journalctl --unit "$2" --lines 1000 --output short-unix --no-hostname --quiet | cut -d' ' -f2-; } # NODE UNIT
 follow() { node exec s1 timeout "$1" muster logs n2 --unit kubelet --follow --since 1s || [ $? = 124 ]; } # SECONDS

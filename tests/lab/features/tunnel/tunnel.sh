@@ -4,7 +4,7 @@
 # A firewall on each server drops every connection that it opens, except to other servers. Three control planes and a worker without
 # kubectl join first. The stages then run in this order; the default is all of them:
 #
-#   repair   A control plane is destroyed. `muster etcd remove` removes its member, and a new machine replaces it.
+#   repair   A control plane is destroyed. `muster cluster etcd remove` removes its member, and a new machine replaces it.
 #   drain    A PodDisruptionBudget blocks a drain. The agent that carries the tunnel is killed, and the drain completes through another.
 #   upgrade  Kubernetes is upgraded from 1.33 to 1.34. The leader is killed after the first API server.
 #   direct   The firewall is removed and all agents stop. The route becomes direct.
@@ -82,7 +82,7 @@ repair() {
   node down n3
   check_eventually 90 "the member is reported as down" 1 count '^EtcdMembersReady False/MemberDown \[n3\]' conditions
   # Muster refuses a removal until it has a current view of etcd.
-  retry 30 muster etcd remove lab "$member" --reason "its machine is gone" --yes || muster etcd remove lab "$member" --yes
+  retry 30 muster cluster etcd remove lab "$member" --reason "its machine is gone" --yes || muster cluster etcd remove lab "$member" --yes
   check_eventually 60 "etcd has two voters" "n1 n2" members
   retry 60 kubectl --request-timeout 5s delete node n3 --ignore-not-found
   muster node remove n3 --forget --reason "its machine is gone" --yes

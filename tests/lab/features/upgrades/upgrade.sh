@@ -166,7 +166,7 @@ agent_dies() {
 leader_dies() {
   local id
   RETRY_INTERVAL=2 retry 1800 has_new_api_server
-  id=$(muster server list | awk '/Leader/ { print $1 }')
+  id=$(muster get servers | awk '/Leader/ { print $1 }')
   kill_server "s$id"
   record_fault leader "the leader, server $id, was killed"
   sleep 20; node exec "s$id" systemctl start muster

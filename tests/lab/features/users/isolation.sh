@@ -64,7 +64,7 @@ before=$(peak_mib)
 kubectl -n kube-system get configmap kubelet-config -o json >"$WORK/map.json"
 jq '.data.kubelet += "? " + "k" * 100000 + "\n:\n" + ([range(4000) | "  f\(.): 1\n"] | add)' "$WORK/map.json" | kubectl replace --validate=false -f -
 check_eventually 60 "it is reported as drift" 1 count '^Drifted True/' conditions lab
-capture muster cluster describe lab
+capture muster describe cluster lab
 check_output 'limit of 320 bytes'
 check "it cost the leader less than 32 MiB" "$(($(peak_mib) - before < 32))" 1
 jq 'del(.metadata.resourceVersion)' "$WORK/map.json" | kubectl replace --validate=false -f -

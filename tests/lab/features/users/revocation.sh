@@ -60,13 +60,13 @@ subjects() { kubectl get clusterrolebinding "muster:users:$1" -o json | jq -c '[
 
 apply_issuer() {
   jq -n --arg url "$ISSUER" --rawfile ca "$WORK/provider/ca.crt" '{ apiVersion: "muster/v1", kind: "Issuer", metadata: { name: "ci" }, spec: { url: $url,
-    certificateAuthority: $ca, rules: [{ claims: { repository_id: "7", ref_protected: "true", event_name: "push" }, role: "admin", clusters: ["lab"] }] } }' | muster issuer apply -f -
+    certificateAuthority: $ca, rules: [{ claims: { repository_id: "7", ref_protected: "true", event_name: "push" }, role: "admin", clusters: ["lab"] }] } }' | muster fleet issuer apply -f -
 }
 # Signs a job in, and prints the name of its user. The subject is longer than the 64 characters that RFC 5280 allows in a common name.
 sign_in() { # JOB
   local claims pin
   pin=$(root_pin)
-  claims=$(muster issuer list -o json | jq -c '{ aud: .items[0].audience, repository_id: "7", ref_protected: "true", event_name: "push",
+  claims=$(muster get issuers -o json | jq -c '{ aud: .items[0].audience, repository_id: "7", ref_protected: "true", event_name: "push",
     sub: "repo:example-organisation/platform-infrastructure:ref:refs/heads/main" }')
   "${PROVIDER[@]}" "$claims" | as_user "$1" muster login "$SERVER_ADDRESS" --ca "$pin" --token-file - -o json | jq -er .user
 }
@@ -137,7 +137,7 @@ test_signed_in() {
   sign_in job
   get_access job lab
   SINCE=$EPOCHREALTIME
-  muster issuer delete ci --yes
+  muster fleet issuer delete ci --yes
   check_refused job
 }
 

@@ -20,7 +20,7 @@ fn new_fleet() -> Result<Fixture> {
     for advice in [snippet, token] {
         fixture.run(advice.split(" for ").next().unwrap_or_default())?;
     }
-    fixture.refused("join-command", "--node-name")?;
+    fixture.refused("node join-command", "--node-name")?;
     let endpoint = fixture.endpoint()?;
     fixture.control_plane.run(&endpoint, None, &[])?;
     Ok(fixture)

@@ -47,7 +47,7 @@ fn store_secrets(server: &Server, bmc: &FakeBmc) -> Result<String> {
     let provider = OidcProvider::start(server.home())?;
     let rules = json!([{ "claims": { "groups": "a" }, "role": "viewer", "fleet": true }]);
     fs::write(at("issuer.yaml"), provider.issuer_file("corp", json!({ "clientId": "confidential", "rules": rules })))?;
-    server.done(&["issuer", "apply", "-f", &at("issuer.yaml"), "--client-secret-file", &at("client")])?;
+    server.done(&["fleet", "issuer", "apply", "-f", &at("issuer.yaml"), "--client-secret-file", &at("client")])?;
     Ok(at("prod.yaml"))
 }
 
@@ -63,16 +63,16 @@ fn stored_passwords_are_in_no_output_log_support_bundle_or_file() -> Result<()> 
     server.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
 
     let [settings, log] = [server.settings_file(), server.log_file()].map(|path| path.display().to_string());
-    server.done(&["support", &at("bundle.tar.gz"), "--settings", &settings, "--log-file", &log])?;
+    server.done(&["fleet", "support", &at("bundle.tar.gz"), "--settings", &settings, "--log-file", &log])?;
     let mut output = String::from_utf8(Command::new("tar").args(["-xzOf", &at("bundle.tar.gz")]).output()?.stdout)?;
     ensure!(output.contains("gateway.example"), "the bundle lacks the host settings");
     let lists =
-        ["get clusters", "get nodes", "events", "issuer list", "node power status", "operation list", "job list"];
-    let others = ["cluster export prod", "describe node cp", "logs cp", "audit export"];
+        ["get clusters", "get nodes", "events", "get issuers", "node power status", "get operations", "get jobs"];
+    let others = ["cluster export prod", "describe node cp", "logs cp", "fleet audit export"];
     for command in lists.iter().map(|list| format!("{list} -o json")).chain(others.map(str::to_owned)) {
         output += &server.done(&Vec::from_iter(command.split(' ')))?;
     }
-    let listed = server.muster(&["ca", "finish"])?.stdout;
+    let listed = server.muster(&["fleet", "ca", "finish"])?.stdout;
     for secret in ["password/robot", "password/account", "client-secret/corp", "bmc-password/prod", "addon/a"] {
         ensure!(listed.contains(secret), "{secret} is not among the secrets to replace: {listed}");
     }

@@ -38,7 +38,7 @@ impl Upgrade<'_> {
 
     /// Checks the containerd that the job has unpacked from `file`.
     pub(super) async fn check_staged_containerd(&self, file: &str) -> Result<(), JobResult> {
-        let fix = "provide a newer one, as with `muster bundle create --containerd-version`";
+        let fix = "provide a newer one, as with `muster fleet bundle create --containerd-version`";
         self.check_series(self.version_of(STAGED_CONTAINERD).await, file, fix)
     }
 

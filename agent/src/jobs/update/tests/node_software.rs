@@ -150,7 +150,7 @@ async fn installation_changes_nothing_if_a_check_fails() {
     let cases: [(InjectFault, &str); 12] = [
         (|host, _| host.world().write("/etc/kubernetes/kubelet.conf", ""), "is or was a cluster member"),
         (|host, _| drop(host.world().files.remove("/usr/bin/gzip")), "install the package gzip"),
-        (|_, target| target.files.clear(), "run `muster bundle upload`"),
+        (|_, target| target.files.clear(), "run `muster fleet bundle upload`"),
         (|_, target| target.files[7].url += "x", "images.tar has the SHA-256"),
         (|_, target| target.files[1] = mk_file("kubelet", OLD), "reports v1.33.4"),
         (|_, target| target.files[3] = mk_file(artifact::CONTAINERD, "empty"), "containerd.tar.gz has no ctr"),

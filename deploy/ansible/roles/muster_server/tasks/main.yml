@@ -30,7 +30,7 @@
     content: "{{ muster_settings }}"
     dest: /etc/muster/server.toml
     mode: "0644"
-    validate: muster serve --config %s --print-config
+    validate: muster server run --config %s --print-config
   when: muster_settings | length > 0
   register: muster_configured
 
@@ -92,7 +92,7 @@
 
 # A new voter writes root's credentials shortly after its promotion.
 - name: Wait until the command line works on every server
-  ansible.builtin.command: muster server list
+  ansible.builtin.command: muster get servers
   register: muster_listed
   until: muster_listed is succeeded
   retries: 30

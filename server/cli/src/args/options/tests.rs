@@ -40,43 +40,42 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 
 #[test]
 fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
-    let selecting = "describe, events, get, job list, node inspect, join-command, logs, node adopt, node approve, \
-        node deny, node describe, node drain, node import, node list, node lock, node patch, node reboot, node remove, \
-        node replace, node restart-kubelet, node retry, node skip, node cordon, node uncordon, node unlock, node wipe-disk, \
-        node bmc bind, node bmc import, node bmc unbind, node power status, node power on, node power off, \
+    let selecting = "describe, events, get, node inspect, node join-command, logs, node adopt, node approve, \
+        node deny, node drain, node import, node lock, node patch, node reboot, node remove, \
+        node replace, node restart-kubelet, node retry, node skip, node cordon, node uncordon, node unlock, \
+        node wipe-disk, node bmc bind, node bmc import, node bmc unbind, node power status, node power on, node power off, \
         node power cycle, node provision, node reinstall, node release, node fence, node unfence, \
-        agent upgrade, lock release, lock list, token create, token list, wait";
+        fleet agent upgrade, node release-lock, token create, wait";
     check("--cluster other", true, selecting);
 }
 
 #[test]
 fn offline_commands_reject_client_options() {
-    let without_config = "bundle create, cluster import, cluster schema, cluster validate, completion, help, manual, \
-        pin, demo, server init";
+    let without_config = "fleet bundle create, cluster import, cluster schema, cluster validate, completion, help, \
+        cluster ca-pin, demo, server init";
     let without_context = format!(
-        "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
-         storage force-new-cluster"
+        "{without_config}, context add, context list, context use, fleet restore, server run, server join, \
+         fleet storage backup, fleet storage force-new-cluster"
     );
-    let without_server = format!("{without_context}, audit verify, backup key, backup list, backup verify");
+    let without_server =
+        format!("{without_context}, fleet audit verify, fleet backup key, fleet backup list, fleet backup verify");
     check("--config c.toml", false, without_config);
     check("--context lab", false, &without_context);
     check("--server https://192.0.2.1:9445", false, &without_server);
-    check("--verbose", false, &format!("{without_server}, dashboard, doctor, login, logout, support"));
-    check("--timeout 1s", false, "serve");
+    check("--verbose", false, &format!("{without_server}, dashboard, doctor, login, logout, fleet support"));
+    check("--timeout 1s", false, "server run");
 }
 
 #[test]
 fn commands_reject_unsupported_output_options() {
-    let without_console = "manual, demo, serve, server init, server join, storage force-new-cluster";
+    let without_console = "help, demo, server run, server init, server join, fleet storage force-new-cluster";
     check("--quiet", false, without_console);
     check("--no-color", false, without_console);
-    let text =
-        without_console.replace(" server join,", "") + ", backup key, completion, dashboard, help, logout, restore";
+    let text = without_console.replace(" server join,", "")
+        + ", fleet backup key, completion, dashboard, logout, fleet restore";
     check("--output json", false, &format!("{text}, cluster export, cluster import, cluster rbac"));
-    check("--output yaml", false, &format!("{text}, audit export, cluster schema, server join"));
-    let tables = "cluster list, cluster snapshot list, cluster snapshot take, cluster snapshot pin, \
-        cluster snapshot unpin, events, get, job list, node inspect, logs, node list, lock list, server list, \
-        operation list, token list";
+    check("--output yaml", false, &format!("{text}, fleet audit export, cluster schema, server join"));
+    let tables = "cluster snapshot take, cluster snapshot pin, cluster snapshot unpin, events, get, node inspect, logs";
     check("--output wide", true, tables);
 }
 
@@ -99,13 +98,16 @@ fn option_is_rejected_if_it_would_have_no_effect_on_the_command() {
         ("get events 7", "--watch"),
         ("cluster import --kubeadm k.yaml", "--pod-subnet 10.0.0.0/16"),
         ("version --client", "--context lab"),
-        ("user list", "--output name"),
+        ("fleet seal status", "--output name"),
+        ("get users", "--cluster dev"),
+        ("get jobs", "--watch"),
+        ("describe op-1", "--cluster dev"),
     ] {
         parse_line(&format!("muster {line}")).unwrap();
         let error = parse_line(&format!("muster {line} {option}")).unwrap_err().to_string();
         assert!(error.contains(&format!("does not accept this {}", option.split(' ').next().unwrap())), "{error}");
     }
-    assert!(parse_line("muster --cluster dev user list").is_err(), "also rejected before the subcommand");
+    assert!(parse_line("muster --cluster dev get users").is_err(), "also rejected before the subcommand");
     parse_line("muster --cluster prod cluster delete prod").unwrap();
 }
 

@@ -8,10 +8,10 @@ use crate::args::Cli;
 
 /// The commands that can stop or restart a workload, a node, a cluster or a server, or destroy its data.
 const DISRUPTING: &str = "cluster apply, cluster convert, cluster delete, cluster etcd defragment, \
-    cluster etcd remove, cluster patch, cluster reboot, cluster release-lock, cluster renew, cluster restore, \
+    cluster etcd remove, cluster patch, cluster reboot, cluster renew, cluster restore, \
     cluster rotate-ca, cluster upgrade, fleet agent upgrade, fleet ca finish, node drain, node fence, node patch, \
     node power cycle, node power off, node provision, node reboot, node reinstall, node remove, node replace, \
-    node restart-kubelet, node wipe-disk, server remove";
+    node release-lock, node restart-kubelet, node wipe-disk, server remove";
 
 /// The commands that prompt, although they only change records or access, or continue or end accepted work.
 const NOT_DISRUPTING: &str = "cluster accept-data, fleet bundle delete, fleet issuer delete, fleet os-image delete, \

@@ -66,7 +66,7 @@ async fn invalid_arguments_are_rejected_before_calling_server() {
         assert_eq!(failure.exit, exit, "{line}");
     }
     let refused = validate_args(&parse("token create --print-join-command").command).unwrap_err();
-    assert!(refused.next.unwrap().contains("muster join-command"));
+    assert!(refused.next.unwrap().contains("muster node join-command"));
     validate_args(&parse("cluster import p --kubeconfig k").command).unwrap();
 }
 
@@ -382,18 +382,18 @@ async fn only_irreversible_node_actions_require_confirmation() {
 
 #[tokio::test]
 async fn join_command_prints_the_kubeadm_command_and_explains_how_the_csr_is_approved() {
-    let result = run("join-command --role control-plane", mk_world()).await;
+    let result = run("node join-command --role control-plane", mk_world()).await;
     assert_eq!(result.out, "kubeadm join …\n");
     assert!(result.err.contains("This command contains a secret"), "{}", result.err);
     assert!(result.err.contains("needs manual approval"), "{}", result.err);
     assert_eq!(result.fake.world().changes, ["join-command prod control-plane 7200"]);
-    let named = run("join-command --node-name w1", mk_world()).await;
+    let named = run("node join-command --node-name w1", mk_world()).await;
     assert!(named.err.contains("for node w1 only"), "{}", named.err);
     assert_eq!(named.fake.world().changes, ["join-command prod  7200 w1"], "its role is the cluster file's");
-    let fetched = run("join-command --discovery https-embedded", mk_world()).await;
+    let fetched = run("node join-command --discovery https-embedded", mk_world()).await;
     assert_eq!(fetched.out, "SSL_CERT_FILE=x kubeadm join https-embedded …\n");
     assert!(fetched.err.contains("muster server ca"), "{}", fetched.err);
-    let bad = run("join-command --node-name W1", mk_world()).await;
+    let bad = run("node join-command --node-name W1", mk_world()).await;
     assert_eq!(bad.failure().exit, Exit::Invalid);
     assert!(bad.fake.world().changes.is_empty());
 }

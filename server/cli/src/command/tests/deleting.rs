@@ -27,7 +27,11 @@ async fn cluster_delete_shows_summary_and_requires_confirmation() {
         "{}",
         refused.err
     );
-    assert!(refused.err.contains("muster backup") && refused.err.contains("Delete cluster prod?"), "{}", refused.err);
+    assert!(
+        refused.err.contains("muster fleet backup") && refused.err.contains("Delete cluster prod?"),
+        "{}",
+        refused.err
+    );
     assert!(refused.fake.world().changes.is_empty());
 
     let result = run("cluster delete prod --yes --reason rebuilt", world()).await;

@@ -36,18 +36,18 @@ const TABLE: &str = "ID                 NAME     ROLE      HEALTHY   VERSION   P
 
 #[tokio::test]
 async fn etcd_list_shows_members_and_warns_if_the_member_list_is_stale() {
-    for line in ["etcd list prod", "etcd list", "etcd list --cluster prod"] {
+    for line in ["get etcd-members", "get etcd-members --cluster prod"] {
         let result = run(line, mk_observed("")).await;
         assert_eq!((result.out.as_str(), result.err.as_str()), (TABLE, ""), "{line}: {:?}", result.outcome);
     }
-    let result = run("etcd list prod", mk_observed("192.0.2.1 port 2379: no answer in time")).await;
+    let result = run("get etcd-members --cluster prod", mk_observed("192.0.2.1 port 2379: no answer in time")).await;
     assert_eq!(result.out, TABLE);
     assert!(result.err.contains("no answer in time; showing the last known list"), "{}", result.err);
-    let result = run("etcd list prod -o json", mk_observed("")).await;
+    let result = run("get etcd-members --cluster prod -o json", mk_observed("")).await;
     let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["members"][2]["removing"]), (&"Etcd".into(), &true.into()));
     assert_eq!(
-        run("etcd list prod -o name", mk_observed("")).await.out,
+        run("get etcd-members --cluster prod -o name", mk_observed("")).await.out,
         "etcd/8e9e05c52164694d\netcd/8e9e22\netcd/f1\n"
     );
     let described = run("describe cluster prod", mk_observed("refused")).await.out;
@@ -58,7 +58,7 @@ async fn etcd_list_shows_members_and_warns_if_the_member_list_is_stale() {
 #[tokio::test]
 async fn etcd_list_fails_with_an_explanation_if_no_members_have_been_observed() {
     let unobserved = World { clusters: vec![mk_cluster("prod")], ..World::default() };
-    let result = run("etcd list prod", unobserved).await;
+    let result = run("get etcd-members --cluster prod", unobserved).await;
     assert_eq!(result.failure().exit, Exit::Conflict);
     let message = result.failure().message.clone();
     assert_eq!(message, "no etcd status for cluster prod: its members have not been observed yet");
@@ -66,13 +66,13 @@ async fn etcd_list_fails_with_an_explanation_if_no_members_have_been_observed() 
 
 #[tokio::test]
 async fn etcd_remove_accepts_prefix_and_requires_confirmation() {
-    let result = run("etcd remove prod 8e9e0 --yes --reason gone", mk_observed("")).await;
+    let result = run("cluster etcd remove prod 8e9e0 --yes --reason gone", mk_observed("")).await;
     assert_eq!(result.outcome, Ok(Exit::Done));
     assert_eq!(result.fake.world().changes, ["remove-etcd c-prod 8e9e05c52164694d gone"]);
     assert_eq!(result.out, "etcd/8e9e05c52164694d is being removed\n");
-    assert_eq!(result.err, "Next: muster etcd list prod shows when it is gone\n");
+    assert_eq!(result.err, "Next: muster get etcd-members --cluster prod shows when it is gone\n");
 
-    let result = run_with("etcd remove prod f1", mk_observed(""), Some("n\n")).await;
+    let result = run_with("cluster etcd remove prod f1", mk_observed(""), Some("n\n")).await;
     assert!(
         result
             .err
@@ -82,7 +82,7 @@ async fn etcd_remove_accepts_prefix_and_requires_confirmation() {
     );
     assert!(result.fake.world().changes.is_empty());
     assert_eq!(
-        run("etcd remove prod f1", mk_observed("")).await.failure().exit,
+        run("cluster etcd remove prod f1", mk_observed("")).await.failure().exit,
         Exit::Usage,
         "cannot prompt without a terminal"
     );
@@ -90,13 +90,14 @@ async fn etcd_remove_accepts_prefix_and_requires_confirmation() {
 
 #[tokio::test]
 async fn etcd_remove_rejects_unknown_or_ambiguous_member() {
-    for (line, word) in
-        [("etcd remove prod 77 --yes", "no member"), ("etcd remove prod 8e9e --yes", "8e9e05c52164694d, 8e9e22")]
-    {
+    for (line, word) in [
+        ("cluster etcd remove prod 77 --yes", "no member"),
+        ("cluster etcd remove prod 8e9e --yes", "8e9e05c52164694d, 8e9e22"),
+    ] {
         let result = run(line, mk_observed("")).await;
         assert_eq!(result.failure().exit, Exit::Conflict, "{line}");
         assert!(result.failure().message.contains(word), "{}", result.failure().message);
-        assert_eq!(result.failure().next.as_deref(), Some("muster etcd list prod"));
+        assert_eq!(result.failure().next.as_deref(), Some("muster get etcd-members --cluster prod"));
         assert!(result.fake.world().changes.is_empty());
     }
 }
@@ -106,8 +107,11 @@ async fn releasing_the_etcd_join_lock_shows_the_etcd_members_and_requires_confir
     let lock =
         muster_proto::admin::v1::ClusterLock { kind: "etcd-join".into(), holder: "n2".into(), ..Default::default() };
     let world = || World { locks: vec![lock.clone()], ..mk_observed("") };
-    let unasked = run("lock release etcd-join", world()).await;
+    let unasked = run("node release-lock etcd-join", world()).await;
     assert!(unasked.err.contains("learner f1 (never started)"), "{}", unasked.err);
     assert!(unasked.outcome.is_err() && unasked.fake.world().changes.is_empty());
-    assert_eq!(run("lock release etcd-join --yes", world()).await.fake.world().changes, ["release-lock etcd-join n2"]);
+    assert_eq!(
+        run("node release-lock etcd-join --yes", world()).await.fake.world().changes,
+        ["release-lock etcd-join n2"]
+    );
 }

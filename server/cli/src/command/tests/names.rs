@@ -97,7 +97,7 @@ async fn since_option_accepts_dates_times_and_durations() {
 #[tokio::test]
 async fn failed_backup_leaves_no_key_file_behind() {
     let directory = tempfile::tempdir().unwrap();
-    let result = run(&format!("backup {0}/b --key-file {0}/k", directory.path().display()), mk_world()).await;
+    let result = run(&format!("fleet backup {0}/b --key-file {0}/k", directory.path().display()), mk_world()).await;
     assert!(result.outcome.is_err());
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }

@@ -109,13 +109,12 @@ async fn getting_a_single_token_as_json_prints_a_token_list() {
     let world = || World { tokens: vec![token.clone()], ..mk_world() };
     let value: serde_json::Value = serde_json::from_str(&run("get tokens abcd -o json", world()).await.out).unwrap();
     assert_eq!((&value["kind"], &value["items"][0]["kind"]), (&"TokenList".into(), &"enrolment".into()));
-    assert_eq!(run("token list -o name", world()).await.out, "token/abcd1234\n");
+    assert_eq!(run("get tokens -o name", world()).await.out, "token/abcd1234\n");
 }
 
 #[tokio::test]
 async fn clusters_pools_and_locks_are_listed() {
     assert_eq!(run("get clusters -o name", mk_world()).await.out, "cluster/prod\n");
-    assert_eq!(run("cluster list -o name", mk_world()).await.out, "cluster/prod\n");
     assert_eq!(run("get pools -o name", mk_world()).await.out, "pool/prod/cp\npool/prod/w\n");
     let value: serde_json::Value = serde_json::from_str(&run("get pool w -o json", mk_world()).await.out).unwrap();
     assert_eq!((&value["kind"], &value["cluster"], &value["role"]), (&"Pool".into(), &"prod".into(), &"worker".into()));
@@ -244,10 +243,10 @@ async fn node_description_ends_with_its_events_and_a_suggested_next_step() {
 
 #[tokio::test]
 async fn describe_command_accepts_kind_and_name_separated_by_a_slash_or_a_space() {
-    for line in ["describe cluster prod", "describe cluster/prod", "cluster describe prod"] {
+    for line in ["describe cluster prod", "describe cluster/prod"] {
         assert!(run(line, mk_world()).await.out.starts_with("Name:             prod\n"), "{line}");
     }
-    for line in ["describe node", "describe pool w", "describe node/a b"] {
+    for line in ["describe node", "describe pod w", "describe node/a b"] {
         assert_eq!(run(line, mk_world()).await.failure().exit, Exit::Usage, "{line}");
     }
 }
@@ -341,20 +340,20 @@ async fn audit_list_prints_a_table_and_audit_export_prints_the_log_unchanged() {
     let record = r#"{"sequence":1,"at_ms":1795305600000,"by":"spiffe://f/user/ann","action":"ApproveNode","what":"node n7","previous":"00"}"#;
     let record = record.replace("\"00\"", &format!("\"{}\"", "0".repeat(64)));
     let world = || World { audit: vec![record.clone(), "{\"signed\":1}".to_owned()], ..mk_world() };
-    let listed = run("audit list", world()).await;
+    let listed = run("fleet audit list", world()).await;
     assert_eq!(
         listed.out,
         "AT                     BY                    ACTION        WHAT\n\
          2026-11-22T00:00:00Z   spiffe://f/user/ann   ApproveNode   node n7\n"
     );
-    let exported = run("audit export", world()).await;
+    let exported = run("fleet audit export", world()).await;
     assert_eq!(exported.out, format!("{record}\n{{\"signed\":1}}\n"));
 }
 
 #[tokio::test]
 async fn audit_export_that_ends_with_a_full_block_has_no_empty_line() {
     let line = "x".repeat(100_000);
-    let exported = run("audit export", World { audit: vec![line.clone(); 2], ..mk_world() }).await;
+    let exported = run("fleet audit export", World { audit: vec![line.clone(); 2], ..mk_world() }).await;
     assert!(exported.out == format!("{line}\n{line}\n"));
 }
 

@@ -187,7 +187,7 @@ async fn drifted_cluster_is_not_ready_and_its_description_shows_how_to_preserve_
         run_until(&line, world(), |written| written.err().contains("waiting: Drifted is True")).await;
         assert_eq!(run(&line, mk_running(disruptive())).await.outcome, Ok(Exit::Done));
     }
-    let described = run("cluster describe prod", world()).await.out;
+    let described = run("describe cluster prod", world()).await.out;
     assert!(described.contains("n1: maxPods is 200") && described.contains("\n      maxPods: 200\n"), "{described}");
 }
 

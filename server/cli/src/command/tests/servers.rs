@@ -40,11 +40,9 @@ async fn server_list_shows_raft_term_index_and_lag_or_marks_them_as_unknown() {
                  2    10.0.0.2:9446   Follower   voter     3         96        4         0.2.0\n\
                  3    10.0.0.3:9446   Learner    learner   unknown   unknown   unknown   0.2.0\n\
                  4    10.0.0.4:9446   Pending    <none>    <none>    <none>    <none>    0.2.0\n";
-    for line in ["server list", "get servers"] {
-        let result = run(line, mk_servers()).await;
-        assert_eq!(result.out, table, "{line}: {:?}", result.outcome);
-        assert!(!result.fake.world().server_requests[0].stale);
-    }
+    let result = run("get servers", mk_servers()).await;
+    assert_eq!(result.out, table, "{:?}", result.outcome);
+    assert!(!result.fake.world().server_requests[0].stale);
     let result = run("get servers -o name", mk_servers()).await;
     assert_eq!(result.out, "server/1\nserver/2\nserver/3\nserver/4\n");
     assert_eq!(run("get servers -l a=b", mk_servers()).await.failure().exit, Exit::Usage);
@@ -52,7 +50,7 @@ async fn server_list_shows_raft_term_index_and_lag_or_marks_them_as_unknown() {
 
 #[tokio::test]
 async fn stale_server_list_is_marked_in_text_and_json() {
-    let result = run("server list --stale --all", mk_servers()).await;
+    let result = run("get servers --stale --all", mk_servers()).await;
     assert!(
         result.err.ends_with("stale: local state of server 1 at index 100, not confirmed by a quorum\n"),
         "{}",
@@ -60,7 +58,7 @@ async fn stale_server_list_is_marked_in_text_and_json() {
     );
     let request = result.fake.world().server_requests[0];
     assert!(request.stale && request.removed);
-    let result = run("server list --stale -o json", mk_servers()).await;
+    let result = run("get servers --stale -o json", mk_servers()).await;
     let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["stale"]), (&"ServerList".into(), &true.into()));
     assert_eq!((&value["appliedIndex"], &value["items"][1]["lagEntries"]), (&"100".into(), &"4".into()));
@@ -72,7 +70,7 @@ async fn server_list_prints_status_messages_except_those_of_servers_pending_appr
     let mut world = mk_servers();
     world.servers.items[1].message = "its clock is 1 h ahead of the clocks of most voters: correct it".into();
     world.servers.items[3].message = "compare its key".into();
-    let result = run("server list", world).await;
+    let result = run("get servers", world).await;
     assert!(
         result.err.contains("server 2: its clock is 1 h ahead") && !result.err.contains("server 4:"),
         "{}",
@@ -83,17 +81,17 @@ async fn server_list_prints_status_messages_except_those_of_servers_pending_appr
 #[tokio::test]
 async fn server_list_suggests_the_stale_flag_if_there_is_no_leader() {
     let world = || World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
-    let result = run("server list", world()).await;
+    let result = run("get servers", world()).await;
     assert_eq!(result.failure().exit, Exit::Unreachable);
-    assert!(result.failure().next.as_ref().unwrap().contains("muster server list --stale"));
-    assert!(!run("server list --stale", world()).await.failure().next.as_ref().unwrap().contains("--stale"));
+    assert!(result.failure().next.as_ref().unwrap().contains("muster get servers --stale"));
+    assert!(!run("get servers --stale", world()).await.failure().next.as_ref().unwrap().contains("--stale"));
 }
 
 #[tokio::test]
 async fn removing_a_server_without_quorum_fails_and_suggests_the_disaster_recovery_command() {
     let world = World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
     let result = run("server remove 2 --yes --force", world).await;
-    assert!(result.failure().next.as_ref().unwrap().contains("muster storage force-new-cluster"));
+    assert!(result.failure().next.as_ref().unwrap().contains("muster fleet storage force-new-cluster"));
 }
 
 #[tokio::test]
@@ -170,13 +168,13 @@ async fn raft_administration_commands_print_their_outcome() {
 #[tokio::test]
 async fn cli_warns_if_there_are_exactly_two_raft_voters() {
     let warning = "2 voters are worse than one: if either is lost, the fleet stops; to make another server a voter";
-    assert!(run("server list", mk_servers()).await.err.starts_with(warning));
+    assert!(run("get servers", mk_servers()).await.err.starts_with(warning));
     let founded = || {
         let mut world = mk_servers();
         world.servers.items.remove(1);
         world
     };
-    assert_eq!(run("server list", founded()).await.err, "");
+    assert_eq!(run("get servers", founded()).await.err, "");
     assert!(run("server promote 3", founded()).await.err.starts_with(warning));
     let status = run("status", mk_servers()).await.out;
     assert!(status.contains("Voters:           2: if one more is lost, the fleet stops"), "{status}");
@@ -208,7 +206,7 @@ async fn finishing_a_server_upgrade_requires_confirmation() {
         world.status.upgrade.clone_from(&world.servers.upgrade);
         world
     };
-    assert!(run("server list", world()).await.err.contains("the upgrade waits for server 2"));
+    assert!(run("get servers", world()).await.err.contains("the upgrade waits for server 2"));
     assert!(run("status", world()).await.out.contains("the upgrade waits for server 2"));
     assert_eq!(run("server finish-upgrade --yes", world()).await.out, "the fleet's state has version 6 now\n");
     assert_eq!(run("server finish-upgrade", world()).await.failure().exit, Exit::Usage, "confirmation is required");

@@ -1,20 +1,38 @@
-//! Tests of command aliases, lookup by bare name, and shell completion.
+//! Tests of lookup by name, and shell completion.
+
+use muster_proto::admin::v1::{AddonStatus, EtcdSnapshot};
 
 use super::*;
 use crate::command::completion::NameCompletion;
 
 #[tokio::test]
-async fn command_aliases_print_the_same_output_as_the_commands_they_stand_for() {
-    let shortcuts = [
-        ("node list", "get nodes"),
-        ("nodes", "get nodes"),
-        ("node list n2 -o name", "get nodes n2 -o name"),
-        ("node describe n1", "describe node n1"),
-        ("lock list", "get locks"),
-    ];
-    for (shortcut, same) in shortcuts {
-        let (shortcut, same) = (run(shortcut, mk_world()).await, run(same, mk_world()).await);
-        assert_eq!((shortcut.outcome, shortcut.out, shortcut.err), (Ok(Exit::Done), same.out, same.err));
+async fn get_and_describe_serve_the_parts_of_a_cluster() {
+    let world = || {
+        let mut cluster = mk_cluster("prod");
+        cluster.addons = vec![AddonStatus { name: "cni".into(), mode: "managed".into(), ..AddonStatus::default() }];
+        let snapshot = |number| EtcdSnapshot { number, node_name: "cp1".into(), ..EtcdSnapshot::default() };
+        cluster.snapshots.get_or_insert_default().items = vec![snapshot(4), snapshot(41)];
+        World { clusters: vec![cluster], ..mk_world() }
+    };
+    for (line, names) in [
+        ("get addons", "addon/prod/cni\n"),
+        ("get snapshots", "snapshot/prod/4\nsnapshot/prod/41\n"),
+        ("get snapshot 4 --cluster prod", "snapshot/prod/4\n"),
+        ("describe snapshot/prod/41", "snapshot/prod/41\n"),
+    ] {
+        assert_eq!(run(&format!("{line} -o name"), world()).await.out, names, "{line}");
+    }
+    for (line, field) in [
+        ("describe addon cni", "Mode: managed"),
+        ("describe snapshot 41", "Node name: cp1"),
+        ("describe pool w", "Cluster: prod"),
+    ] {
+        let out = run(line, world()).await.out;
+        assert!(out.split_whitespace().collect::<Vec<_>>().join(" ").contains(field), "{line}: {out}");
+    }
+    assert_eq!(run("describe addon dns", world()).await.failure().message, "no addon \"dns\"");
+    for line in ["get addons --stale", "get addons --node n1", "get addons -l a=b"] {
+        assert_eq!(run(line, world()).await.failure().exit, Exit::Usage, "{line}");
     }
 }
 
@@ -46,11 +64,10 @@ async fn shell_completion_offers_resource_names_only_for_arguments_that_take_one
         ("events --node n", "n1 n2"),
         ("logs n", "n1 n2"),
         ("get nodes n", "n1 n2"),
-        ("node list n", "n1 n2"),
         ("get clusters ", "prod"),
         ("get nodes --cluster ", "prod"),
         ("cluster delete p", "prod"),
-        ("etcd list ", "prod"),
+        ("cluster etcd defragment ", "prod"),
         ("describe ", "aa01 n1 n2 prod"),
         ("describe node/n", "node/n1 node/n2"),
         ("describe cluster ", "prod"),

@@ -48,7 +48,7 @@ impl Voters {
             (0 | 1, _) => return None,
             (_, None) => (
                 format!("{answering} of {count} voters are reachable, but {} are needed", count / 2 + 1),
-                fix!["if the others are lost for good, stop this server and run there" => "muster storage force-new-cluster"],
+                fix!["if the others are lost for good, stop this server and run there" => "muster fleet storage force-new-cluster"],
             ),
             (2, _) => ("2 voters are worse than one: if either is lost, the fleet stops".to_owned(), more),
             (_, Some(0)) if answering < count => (
@@ -71,7 +71,7 @@ impl Voters {
         };
         match (self.count, self.failure_tolerance(answering)) {
             (0, _) => String::new(),
-            (1, _) => "1: if it is lost, only a backup is left (muster backup)".to_owned(),
+            (1, _) => "1: if it is lost, only a backup is left (muster fleet backup)".to_owned(),
             (count, None) => format!("{count}, with {answering} reachable: {} are needed", count / 2 + 1),
             (count, Some(0)) => format!("{count}: if one more is lost, the fleet stops"),
             (count, Some(failure_tolerance)) => format!("{count}, of which {failure_tolerance} more can be lost"),
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn summary_reports_remaining_fault_tolerance() {
         let summary = |count, lost| mk_voters(count, lost).summary();
-        assert!(summary(1, 0).contains("muster backup"));
+        assert!(summary(1, 0).contains("muster fleet backup"));
         assert_eq!(summary(2, 0), "2: if one more is lost, the fleet stops");
         assert_eq!(summary(3, 2), "3, with 1 reachable: 2 are needed");
         assert_eq!(summary(3, 0), "3, of which 1 more can be lost");

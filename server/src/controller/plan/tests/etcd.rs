@@ -105,7 +105,11 @@ fn node_does_not_get_the_etcd_join_lock_while_its_old_etcd_member_exists() {
     world.observe_etcd(EtcdObserved::Members(vec![watched("a", "cp0", "192.0.2.1", false), third]));
     assert_eq!(world.lock().holder, None);
     assert_eq!(world.planned(), [], "cp2's old voter is listed, and cp1 is not there yet");
-    assert!(world.node("cp2").message.to_string().contains("muster etcd remove"), "{}", world.node("cp2").message);
+    assert!(
+        world.node("cp2").message.to_string().contains("muster cluster etcd remove"),
+        "{}",
+        world.node("cp2").message
+    );
 }
 
 #[test]

@@ -1,16 +1,40 @@
-//! `muster join-command`: prints a `kubeadm join` command for a machine without an agent.
+//! `muster node join-command`: prints a `kubeadm join` command for a machine without an agent.
 
 use std::time::Duration;
 
+use clap::Args;
 use muster_model::names::check_subdomain;
 use muster_proto::admin::v1::CreateJoinCommandRequest;
 
-use crate::args::JoinCommandArgs;
 use crate::client::{Session, request_id};
-use crate::common_args::Format;
+use crate::common_args::{Format, values};
 use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
+
+/// Arguments of `muster node join-command`.
+#[derive(Debug, Args)]
+pub struct JoinCommandArgs {
+    /// Node role [default: the node's role in the cluster file, otherwise worker]
+    #[arg(long, value_parser = ["worker", "control-plane"])]
+    pub role: Option<String>,
+    /// Name of the joining node; Muster approves a CSR for this name only
+    #[arg(long, value_name = "NAME")]
+    pub node_name: Option<String>,
+    /// How the machine discovers the cluster
+    ///
+    /// `token` uses the cluster-info ConfigMap. `https` and `https-embedded` use a discovery file
+    /// served by Muster (see `[discovery]` in the server configuration). `https` passes the token
+    /// separately, and `https-embedded` embeds it in the URL.
+    #[arg(long, default_value = "token", value_parser = ["token", "https", "https-embedded"])]
+    pub discovery: String,
+    /// Lifetime of the join command
+    #[arg(long, default_value = "2h", value_parser = values::duration, value_name = "DURATION")]
+    pub ttl: Duration,
+    /// Write the command to this new file (mode 0600) instead of printing it
+    #[arg(long, value_name = "FILE")]
+    pub to: Option<std::path::PathBuf>,
+}
 
 pub(crate) async fn run(
     args: &JoinCommandArgs,
