@@ -1703,6 +1703,9 @@ pub struct DeleteClusterRequest {
     /// Delete the cluster even if agents of its nodes are connected.
     #[prost(bool, tag = "4")]
     pub force: bool,
+    /// Only check that the request would be accepted.
+    #[prost(bool, tag = "5")]
+    pub dry_run: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ClusterList {
@@ -2494,6 +2497,9 @@ pub struct RenewCertificatesRequest {
     /// For the next hour, renew even while other control plane nodes are down or joining.
     #[prost(bool, tag = "3")]
     pub force: bool,
+    /// Change nothing, and return the operations that would start, without IDs, and with what they would wait for.
+    #[prost(bool, tag = "4")]
+    pub dry_run: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RotateClusterCaRequest {
@@ -2614,6 +2620,9 @@ pub struct RemoveEtcdMemberRequest {
     pub member: ::prost::alloc::string::String,
     #[prost(string, tag = "4")]
     pub reason: ::prost::alloc::string::String,
+    /// Only check that the request would be accepted.
+    #[prost(bool, tag = "5")]
+    pub dry_run: bool,
 }
 /// The etcd snapshots of one cluster.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5009,6 +5018,9 @@ pub struct MaintainNodesRequest {
     /// While the API is down, let a reboot stop an etcd member that the quorum needs.
     #[prost(bool, tag = "6")]
     pub allow_quorum_loss: bool,
+    /// Change nothing, and return the operations that would start, without IDs, and with what they would wait for.
+    #[prost(bool, tag = "7")]
+    pub dry_run: bool,
 }
 /// Nested message and enum types in `MaintainNodesRequest`.
 pub mod maintain_nodes_request {
@@ -5042,6 +5054,8 @@ pub mod maintain_nodes_request {
         PatchRuntime = 9,
         /// Compact etcd, and defragment the members of these control planes one at a time.
         Defragment = 10,
+        /// Like Drain, but evict no Pod. Starts no operation for a node that Muster keeps cordoned already.
+        Cordon = 11,
     }
     impl Action {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -5061,6 +5075,7 @@ pub mod maintain_nodes_request {
                 Self::PatchSecurity => "PatchSecurity",
                 Self::PatchRuntime => "PatchRuntime",
                 Self::Defragment => "Defragment",
+                Self::Cordon => "Cordon",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -5077,6 +5092,7 @@ pub mod maintain_nodes_request {
                 "PatchSecurity" => Some(Self::PatchSecurity),
                 "PatchRuntime" => Some(Self::PatchRuntime),
                 "Defragment" => Some(Self::Defragment),
+                "Cordon" => Some(Self::Cordon),
                 _ => None,
             }
         }
@@ -5132,7 +5148,7 @@ pub mod node_maintenance {
         /// The node has rebooted and is not Ready yet.
         Returning = 4,
         Uncordoning = 5,
-        /// The node is drained and stays so until a user uncordons it.
+        /// The node is drained or only cordoned, and stays so until a user uncordons it.
         Drained = 6,
         Failed = 7,
         /// The node is uncordoned, and the next node waits until the health gates pass.
@@ -5702,6 +5718,9 @@ pub struct WipeDiskRequest {
     /// The revision of the facts that the user saw. The consent is refused if it has changed.
     #[prost(uint64, tag = "4")]
     pub facts_revision: u64,
+    /// Only check that the request would be accepted.
+    #[prost(bool, tag = "5")]
+    pub dry_run: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RemoveNodesRequest {
@@ -7320,6 +7339,9 @@ pub struct PowerRequest {
     /// For Off, Cycle and Fence, cut the power of a running control plane even if etcd needs it, or does not answer.
     #[prost(bool, tag = "10")]
     pub allow_quorum_loss: bool,
+    /// Change nothing, and return the operations that would start, without IDs, and with what they would wait for.
+    #[prost(bool, tag = "11")]
+    pub dry_run: bool,
 }
 /// Nested message and enum types in `PowerRequest`.
 pub mod power_request {
@@ -9034,6 +9056,9 @@ pub struct SubmitJobRequest {
     /// "inspect" or "renew-certificates".
     #[prost(string, tag = "3")]
     pub kind: ::prost::alloc::string::String,
+    /// Only check that the request would be accepted. The response is empty.
+    #[prost(bool, tag = "4")]
+    pub dry_run: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListJobsRequest {
@@ -9876,6 +9901,9 @@ pub struct RemoveServerRequest {
     /// its host. The last voter that has the data keys is never removed.
     #[prost(bool, tag = "4")]
     pub force: bool,
+    /// Only check that the request would be accepted.
+    #[prost(bool, tag = "5")]
+    pub dry_run: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TransferLeaderRequest {

@@ -9647,6 +9647,9 @@ impl serde::Serialize for DeleteClusterRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.DeleteClusterRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -9659,6 +9662,9 @@ impl serde::Serialize for DeleteClusterRequest {
         }
         if true {
             struct_ser.serialize_field("force", &self.force)?;
+        }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
         struct_ser.end()
     }
@@ -9675,6 +9681,8 @@ impl<'de> serde::Deserialize<'de> for DeleteClusterRequest {
             "cluster",
             "reason",
             "force",
+            "dry_run",
+            "dryRun",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -9683,6 +9691,7 @@ impl<'de> serde::Deserialize<'de> for DeleteClusterRequest {
             Cluster,
             Reason,
             Force,
+            DryRun,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -9708,6 +9717,7 @@ impl<'de> serde::Deserialize<'de> for DeleteClusterRequest {
                             "cluster" => Ok(GeneratedField::Cluster),
                             "reason" => Ok(GeneratedField::Reason),
                             "force" => Ok(GeneratedField::Force),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -9731,6 +9741,7 @@ impl<'de> serde::Deserialize<'de> for DeleteClusterRequest {
                 let mut cluster__ = None;
                 let mut reason__ = None;
                 let mut force__ = None;
+                let mut dry_run__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -9757,6 +9768,12 @@ impl<'de> serde::Deserialize<'de> for DeleteClusterRequest {
                             }
                             force__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(DeleteClusterRequest {
@@ -9764,6 +9781,7 @@ impl<'de> serde::Deserialize<'de> for DeleteClusterRequest {
                     cluster: cluster__.unwrap_or_default(),
                     reason: reason__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
                 })
             }
         }
@@ -17941,6 +17959,9 @@ impl serde::Serialize for MaintainNodesRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.MaintainNodesRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -17962,6 +17983,9 @@ impl serde::Serialize for MaintainNodesRequest {
         if true {
             struct_ser.serialize_field("allowQuorumLoss", &self.allow_quorum_loss)?;
         }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
+        }
         struct_ser.end()
     }
 }
@@ -17980,6 +18004,8 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
             "now",
             "allow_quorum_loss",
             "allowQuorumLoss",
+            "dry_run",
+            "dryRun",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -17990,6 +18016,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
             Drain,
             Now,
             AllowQuorumLoss,
+            DryRun,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -18017,6 +18044,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                             "drain" => Ok(GeneratedField::Drain),
                             "now" => Ok(GeneratedField::Now),
                             "allowQuorumLoss" | "allow_quorum_loss" => Ok(GeneratedField::AllowQuorumLoss),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -18042,6 +18070,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                 let mut drain__ = None;
                 let mut now__ = None;
                 let mut allow_quorum_loss__ = None;
+                let mut dry_run__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -18080,6 +18109,12 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                             }
                             allow_quorum_loss__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(MaintainNodesRequest {
@@ -18089,6 +18124,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                     drain: drain__,
                     now: now__.unwrap_or_default(),
                     allow_quorum_loss: allow_quorum_loss__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
                 })
             }
         }
@@ -18113,6 +18149,7 @@ impl serde::Serialize for maintain_nodes_request::Action {
             Self::PatchSecurity => "PatchSecurity",
             Self::PatchRuntime => "PatchRuntime",
             Self::Defragment => "Defragment",
+            Self::Cordon => "Cordon",
         };
         serializer.serialize_str(variant)
     }
@@ -18135,6 +18172,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
             "PatchSecurity",
             "PatchRuntime",
             "Defragment",
+            "Cordon",
         ];
 
         struct GeneratedVisitor;
@@ -18186,6 +18224,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
                     "PatchSecurity" => Ok(maintain_nodes_request::Action::PatchSecurity),
                     "PatchRuntime" => Ok(maintain_nodes_request::Action::PatchRuntime),
                     "Defragment" => Ok(maintain_nodes_request::Action::Defragment),
+                    "Cordon" => Ok(maintain_nodes_request::Action::Cordon),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -22266,6 +22305,9 @@ impl serde::Serialize for PowerRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PowerRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -22299,6 +22341,9 @@ impl serde::Serialize for PowerRequest {
         if true {
             struct_ser.serialize_field("allowQuorumLoss", &self.allow_quorum_loss)?;
         }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
+        }
         struct_ser.end()
     }
 }
@@ -22324,6 +22369,8 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
             "drain",
             "allow_quorum_loss",
             "allowQuorumLoss",
+            "dry_run",
+            "dryRun",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -22338,6 +22385,7 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
             BatchSize,
             Drain,
             AllowQuorumLoss,
+            DryRun,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -22369,6 +22417,7 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
                             "batchSize" | "batch_size" => Ok(GeneratedField::BatchSize),
                             "drain" => Ok(GeneratedField::Drain),
                             "allowQuorumLoss" | "allow_quorum_loss" => Ok(GeneratedField::AllowQuorumLoss),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -22398,6 +22447,7 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
                 let mut batch_size__ = None;
                 let mut drain__ = None;
                 let mut allow_quorum_loss__ = None;
+                let mut dry_run__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -22462,6 +22512,12 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
                             }
                             allow_quorum_loss__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(PowerRequest {
@@ -22475,6 +22531,7 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
                     batch_size: batch_size__.unwrap_or_default(),
                     drain: drain__,
                     allow_quorum_loss: allow_quorum_loss__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
                 })
             }
         }
@@ -23856,6 +23913,9 @@ impl serde::Serialize for RemoveEtcdMemberRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveEtcdMemberRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -23868,6 +23928,9 @@ impl serde::Serialize for RemoveEtcdMemberRequest {
         }
         if true {
             struct_ser.serialize_field("reason", &self.reason)?;
+        }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
         struct_ser.end()
     }
@@ -23884,6 +23947,8 @@ impl<'de> serde::Deserialize<'de> for RemoveEtcdMemberRequest {
             "cluster",
             "member",
             "reason",
+            "dry_run",
+            "dryRun",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -23892,6 +23957,7 @@ impl<'de> serde::Deserialize<'de> for RemoveEtcdMemberRequest {
             Cluster,
             Member,
             Reason,
+            DryRun,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -23917,6 +23983,7 @@ impl<'de> serde::Deserialize<'de> for RemoveEtcdMemberRequest {
                             "cluster" => Ok(GeneratedField::Cluster),
                             "member" => Ok(GeneratedField::Member),
                             "reason" => Ok(GeneratedField::Reason),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -23940,6 +24007,7 @@ impl<'de> serde::Deserialize<'de> for RemoveEtcdMemberRequest {
                 let mut cluster__ = None;
                 let mut member__ = None;
                 let mut reason__ = None;
+                let mut dry_run__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -23966,6 +24034,12 @@ impl<'de> serde::Deserialize<'de> for RemoveEtcdMemberRequest {
                             }
                             reason__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RemoveEtcdMemberRequest {
@@ -23973,6 +24047,7 @@ impl<'de> serde::Deserialize<'de> for RemoveEtcdMemberRequest {
                     cluster: cluster__.unwrap_or_default(),
                     member: member__.unwrap_or_default(),
                     reason: reason__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
                 })
             }
         }
@@ -24573,6 +24648,9 @@ impl serde::Serialize for RemoveServerRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveServerRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -24587,6 +24665,9 @@ impl serde::Serialize for RemoveServerRequest {
         }
         if true {
             struct_ser.serialize_field("force", &self.force)?;
+        }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
         struct_ser.end()
     }
@@ -24603,6 +24684,8 @@ impl<'de> serde::Deserialize<'de> for RemoveServerRequest {
             "server",
             "reason",
             "force",
+            "dry_run",
+            "dryRun",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -24611,6 +24694,7 @@ impl<'de> serde::Deserialize<'de> for RemoveServerRequest {
             Server,
             Reason,
             Force,
+            DryRun,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -24636,6 +24720,7 @@ impl<'de> serde::Deserialize<'de> for RemoveServerRequest {
                             "server" => Ok(GeneratedField::Server),
                             "reason" => Ok(GeneratedField::Reason),
                             "force" => Ok(GeneratedField::Force),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -24659,6 +24744,7 @@ impl<'de> serde::Deserialize<'de> for RemoveServerRequest {
                 let mut server__ = None;
                 let mut reason__ = None;
                 let mut force__ = None;
+                let mut dry_run__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -24687,6 +24773,12 @@ impl<'de> serde::Deserialize<'de> for RemoveServerRequest {
                             }
                             force__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RemoveServerRequest {
@@ -24694,6 +24786,7 @@ impl<'de> serde::Deserialize<'de> for RemoveServerRequest {
                     server: server__.unwrap_or_default(),
                     reason: reason__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
                 })
             }
         }
@@ -24827,6 +24920,9 @@ impl serde::Serialize for RenewCertificatesRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RenewCertificatesRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -24836,6 +24932,9 @@ impl serde::Serialize for RenewCertificatesRequest {
         }
         if true {
             struct_ser.serialize_field("force", &self.force)?;
+        }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
         struct_ser.end()
     }
@@ -24851,6 +24950,8 @@ impl<'de> serde::Deserialize<'de> for RenewCertificatesRequest {
             "requestId",
             "cluster",
             "force",
+            "dry_run",
+            "dryRun",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -24858,6 +24959,7 @@ impl<'de> serde::Deserialize<'de> for RenewCertificatesRequest {
             RequestId,
             Cluster,
             Force,
+            DryRun,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -24882,6 +24984,7 @@ impl<'de> serde::Deserialize<'de> for RenewCertificatesRequest {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
                             "cluster" => Ok(GeneratedField::Cluster),
                             "force" => Ok(GeneratedField::Force),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -24904,6 +25007,7 @@ impl<'de> serde::Deserialize<'de> for RenewCertificatesRequest {
                 let mut request_id__ = None;
                 let mut cluster__ = None;
                 let mut force__ = None;
+                let mut dry_run__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -24924,12 +25028,19 @@ impl<'de> serde::Deserialize<'de> for RenewCertificatesRequest {
                             }
                             force__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RenewCertificatesRequest {
                     request_id: request_id__.unwrap_or_default(),
                     cluster: cluster__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
                 })
             }
         }
@@ -30719,6 +30830,9 @@ impl serde::Serialize for SubmitJobRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SubmitJobRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -30728,6 +30842,9 @@ impl serde::Serialize for SubmitJobRequest {
         }
         if true {
             struct_ser.serialize_field("kind", &self.kind)?;
+        }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
         struct_ser.end()
     }
@@ -30743,6 +30860,8 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
             "requestId",
             "node",
             "kind",
+            "dry_run",
+            "dryRun",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -30750,6 +30869,7 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
             RequestId,
             Node,
             Kind,
+            DryRun,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -30774,6 +30894,7 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
                             "node" => Ok(GeneratedField::Node),
                             "kind" => Ok(GeneratedField::Kind),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -30796,6 +30917,7 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
                 let mut request_id__ = None;
                 let mut node__ = None;
                 let mut kind__ = None;
+                let mut dry_run__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -30816,12 +30938,19 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
                             }
                             kind__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(SubmitJobRequest {
                     request_id: request_id__.unwrap_or_default(),
                     node: node__.unwrap_or_default(),
                     kind: kind__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
                 })
             }
         }
@@ -33986,6 +34115,9 @@ impl serde::Serialize for WipeDiskRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.WipeDiskRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -34000,6 +34132,9 @@ impl serde::Serialize for WipeDiskRequest {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("factsRevision", ToString::to_string(&self.facts_revision).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
         struct_ser.end()
     }
@@ -34017,6 +34152,8 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
             "disks",
             "facts_revision",
             "factsRevision",
+            "dry_run",
+            "dryRun",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -34025,6 +34162,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
             Node,
             Disks,
             FactsRevision,
+            DryRun,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -34050,6 +34188,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
                             "node" => Ok(GeneratedField::Node),
                             "disks" => Ok(GeneratedField::Disks),
                             "factsRevision" | "facts_revision" => Ok(GeneratedField::FactsRevision),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -34073,6 +34212,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
                 let mut node__ = None;
                 let mut disks__ = None;
                 let mut facts_revision__ = None;
+                let mut dry_run__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -34101,6 +34241,12 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(WipeDiskRequest {
@@ -34108,6 +34254,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
                     node: node__.unwrap_or_default(),
                     disks: disks__.unwrap_or_default(),
                     facts_revision: facts_revision__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
                 })
             }
         }
