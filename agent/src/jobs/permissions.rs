@@ -1,5 +1,5 @@
 //! Sets the modes and owners that the CIS Kubernetes Benchmark requires and kubeadm does not. See
-//! docs/security/harden-cluster.md.
+//! docs/reference/cis-benchmark.md.
 
 use serde_json::Value;
 

@@ -1,5 +1,5 @@
 //! The conflict table, which says what new work does beside each kind of open work
-//! (docs/concepts/disruption-policy.md). The disruption policy then decides when each of its steps may start.
+//! (docs/development/conflicts.md). The disruption policy then decides when each of its steps may start.
 
 use strum::{Display, VariantArray};
 

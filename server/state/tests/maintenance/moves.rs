@@ -98,7 +98,7 @@ fn manual_prints_the_table_of_the_disruption_policy() {
 
 #[test]
 fn manual_prints_the_conflict_table() {
-    let page = include_str!("../../../../docs/concepts/disruption-policy.md");
+    let page = include_str!("../../../../docs/development/conflicts.md");
     let columns: Vec<String> = OpenWork::VARIANTS.iter().map(|open| format!("`{open}`")).collect();
     let mut table = format!("| New work | {} |\n|{}\n", columns.join(" | "), " --- |".repeat(columns.len() + 1));
     for new in NewWork::VARIANTS {
