@@ -48,7 +48,7 @@ class Action:
     run: Callable
     targets: Callable
     weight: float
-    # The kinds of operation that it starts, as docs/clusters/operations.md names them.
+    # The kinds of operation that it starts, as docs/reference/operations.md names them.
     kinds: tuple[str, ...]
     needs_kubernetes: bool
     # Whether it takes its targets away without asking Muster.

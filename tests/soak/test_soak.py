@@ -17,7 +17,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 
 class Generator(unittest.TestCase):
     def test_every_kind_of_operation_in_the_manual_is_generated(self):
-        table = (TOP / "docs/clusters/operations.md").read_text().split("| Kind |")[1].split("\n\n")[0]
+        table = (TOP / "docs/reference/operations.md").read_text().split("| Kind |")[1].split("\n\n")[0]
         documented = {kind for row in table.split("\n")[2:] for kind in re.findall(r"`([a-z-]+)`", row.split("|")[1])}
         generated = {kind for own in steps.generate("1", "real", 200) for step in own for kind in steps.ACTIONS[step.action].kinds}
         self.assertEqual(generated, documented)

@@ -166,10 +166,10 @@ async fn export(
         console.warn("warning: this snapshot comes from a simulated machine and cannot be restored");
     }
     console.next(if is_encrypted {
-        "decrypt the archive with `age --decrypt`. To restore: docs/clusters/restore-etcd.md"
+        "decrypt the archive with `age --decrypt`. To restore: docs/reference/etcd-snapshots.md"
     } else {
         "the archive contains the cluster's keys and Secrets, unencrypted: delete it after use. To restore: \
-         docs/clusters/restore-etcd.md"
+         docs/reference/etcd-snapshots.md"
     });
     Ok(())
 }
@@ -189,7 +189,7 @@ fn warn_of_stale_pki(snapshot: &EtcdSnapshot, console: &mut Console) {
         let (number, files) = (snapshot.number, plain(&snapshot.stale_pki.join(", ")));
         console.warn(&format!(
             "warning: snapshot {number} has other keys for {files} than Muster stores. Muster gives its stored keys \
-             to control planes that join; see docs/clusters/etcd-snapshots.md"
+             to control planes that join; see docs/reference/etcd-snapshots.md"
         ));
     }
 }

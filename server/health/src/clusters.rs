@@ -74,7 +74,7 @@ fn stale_pki(cluster: &Cluster) -> Option<Problem> {
         newest.stale_pki.join(", ")
     );
     let next = fix![
-        "before a control plane joins, see \"Special cases\" in docs/clusters/etcd-snapshots.md";
+        "before a control plane joins, see \"Special cases\" in docs/reference/etcd-snapshots.md";
     ];
     // This is only a notice: the cluster works, and its snapshots have the keys in use.
     Some(Problem { severity: Severity::Notice.into(), ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })

@@ -1,5 +1,5 @@
 //! The order of clusters: a cluster with `after` gets a version only once the clusters that it follows have soaked it
-//! (docs/clusters/many-clusters.md).
+//! (docs/clusters/rollout-order.md).
 //!
 //! Each followed cluster has a [`Soak`], whose clock runs while the cluster is healthy. A follower reads only these
 //! records, and stores nothing about the other clusters. A cluster that nobody follows has no such record.

@@ -97,11 +97,10 @@ fn operations(server: &Server) -> Result<Vec<String>> {
     Ok(all)
 }
 
-/// Returns the `console` blocks of the manual's page, except those of the section on rollout order.
+/// Returns the `console` blocks of the manual's page.
 fn manual_commands() -> Result<String> {
     let page = fs::read_to_string(root().join("docs/clusters/many-clusters.md"))?;
-    let sections = page.split("\n## ").filter(|section| !section.starts_with("Put staging before production"));
-    let blocks = sections.flat_map(|section| section.split("```")).filter(|block| block.starts_with("console\n"));
+    let blocks = page.split("```").filter(|block| block.starts_with("console\n"));
     Ok(blocks.map(|block| ["```", block, "```\n"].concat()).collect())
 }
 

@@ -10,8 +10,8 @@ use muster_tests::runbook::{self, Action};
 use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, Machine, eventually};
 use serde_json::Value;
 
-const PAGE: &str = "docs/clusters/many-clusters.md";
-const SECTION: &str = "## Put staging before production";
+const PAGE: &str = "docs/clusters/rollout-order.md";
+const SECTION: &str = "## Upgrade in order";
 const FROM: &str = "v1.36.2";
 const TO: &str = "v1.37.0";
 const STAGING: [&str; 2] = ["staging-1", "staging-2"];

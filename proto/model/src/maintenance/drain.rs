@@ -1,5 +1,5 @@
 //! Drain options, and the input and result of one sync of cordons, evictions and health checks. See
-//! docs/clusters/drain-reboot.md.
+//! docs/reference/maintenance.md.
 
 use std::collections::BTreeMap;
 

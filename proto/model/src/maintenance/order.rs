@@ -1,4 +1,4 @@
-//! The order of clusters: `after` in the cluster file. See docs/clusters/many-clusters.md.
+//! The order of clusters: `after` in the cluster file. See docs/clusters/rollout-order.md.
 
 use std::collections::BTreeSet;
 

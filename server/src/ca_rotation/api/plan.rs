@@ -92,7 +92,7 @@ fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32, estimator: 
     warn(
         replaces,
         Kind::KeysKept,
-        "if a Muster server was compromised, first rotate the fleet's keys (docs/clusters/rotate-ca.md)",
+        "if a Muster server was compromised, first rotate the fleet's keys (docs/clusters/compromised-keys.md)",
         fix![],
     );
     warn(

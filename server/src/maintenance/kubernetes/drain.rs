@@ -1,5 +1,5 @@
 //! Runs one sync of cordons, evictions and health checks. A sync does not wait for Pods;
-//! `maintenance` repeats it. See docs/clusters/drain-reboot.md for the rules.
+//! `maintenance` repeats it. See docs/reference/maintenance.md for the rules.
 
 pub(crate) mod cordon;
 mod nodes;

@@ -1,4 +1,4 @@
-//! Replaces stale keys in a restore (docs/clusters/rotate-ca.md).
+//! Replaces stale keys in a restore (docs/reference/ca-rotation.md).
 //!
 //! A later rotation has retired the keys in the records, so no API server may start with them. The restore's
 //! target stages new keys, and the cluster's record gets them once every old control plane has stopped. The other

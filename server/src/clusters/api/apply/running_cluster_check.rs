@@ -45,7 +45,7 @@ pub(super) fn check(
         let problem = format!(
             "these fields are immutable in a running cluster: {}. Revert them in the file, or reconfigure the cluster \
              by hand and record that with --already-applied \
-             (docs/clusters/change-configuration.md#immutable-fields)",
+             (docs/reference/configuration-changes.md#immutable-fields)",
             format_names(immutable)
         );
         return Err(OperationError::invalid("spec", problem));
