@@ -1,5 +1,5 @@
 //! Derives node names from the unverified facts that a machine reports
-//! (docs/provisioning/node-names.md).
+//! (docs/reference/node-names.md).
 //!
 //! A machine with a node's name gets access to that node's Secrets and volumes. A derived name
 //! therefore needs a user's approval, unless the pool has a `names:` pattern and no other node has
