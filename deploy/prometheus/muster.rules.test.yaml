@@ -21,8 +21,8 @@ tests:
           - exp_labels: {job: muster, cluster: prod, severity: warning}
             exp_annotations:
               summary: "Cluster prod of muster has drifted from its cluster file"
-              action: "muster describe cluster shows the local changes, and the lines that keep them."
-              runbook: "docs/troubleshooting/alerts.md#musterclusterdrifted"
+              action: "muster cluster describe shows the local changes, and the lines that keep them."
+              runbook: "docs/reference/alerts.md#musterclusterdrifted"
       - {eval_time: 30m, alertname: MusterClusterDrifted}
       - eval_time: 20m
         alertname: MusterClusterDown
@@ -31,7 +31,7 @@ tests:
             exp_annotations:
               summary: "EtcdQuorum is False in cluster prod of muster"
               action: "Run muster status to see the cause and the fix."
-              runbook: "docs/troubleshooting/alerts.md#musterclusterdown"
+              runbook: "docs/reference/alerts.md#musterclusterdown"
       - eval_time: 20m
         alertname: MusterClusterDegraded
         exp_alerts:
@@ -39,15 +39,15 @@ tests:
             exp_annotations:
               summary: "APIServersReady is False in cluster prod of muster"
               action: "Run muster status to see the cause and the fix."
-              runbook: "docs/troubleshooting/alerts.md#musterclusterdegraded"
+              runbook: "docs/reference/alerts.md#musterclusterdegraded"
       - eval_time: 20m
         alertname: MusterClusterUnknown
         exp_alerts:
           - exp_labels: {job: muster, cluster: prod, severity: warning}
             exp_annotations:
               summary: "The health of cluster prod of muster is unknown"
-              action: "muster describe cluster shows what cannot be observed, and why."
-              runbook: "docs/troubleshooting/alerts.md#musterclusterunknown"
+              action: "muster cluster describe shows what cannot be observed, and why."
+              runbook: "docs/reference/alerts.md#musterclusterunknown"
       - {eval_time: 4m, alertname: MusterClusterDown}
       - {eval_time: 4m, alertname: MusterClusterDegraded}
       - {eval_time: 4m, alertname: MusterClusterUnknown}
@@ -68,7 +68,7 @@ tests:
             exp_annotations:
               summary: "muster has no recent scheduled backup"
               action: "Run muster status to see the cause."
-              runbook: "docs/troubleshooting/alerts.md#musterbackupold"
+              runbook: "docs/reference/alerts.md#musterbackupold"
       - {eval_time: 125m, alertname: MusterBackupOld}
 
   - name: a restore drill fails
@@ -85,7 +85,7 @@ tests:
             exp_annotations:
               summary: "The restore drill of cluster prod of muster has failed or is overdue"
               action: "Run muster status to see the cause."
-              runbook: "docs/troubleshooting/alerts.md#musterrestorenotverified"
+              runbook: "docs/reference/alerts.md#musterrestorenotverified"
 
   - name: etcd snapshots stop, and the last one is on only 1 server
     interval: 1m
@@ -103,15 +103,15 @@ tests:
             exp_annotations:
               summary: "Cluster prod of muster has no recent etcd snapshot"
               action: "Run muster status to see the cause."
-              runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotold"
+              runbook: "docs/reference/alerts.md#musteretcdsnapshotold"
       - eval_time: 2h
         alertname: MusterEtcdSnapshotUnderReplicated
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
               summary: "The newest etcd snapshot of 1 clusters in muster is on too few servers"
-              action: "Run muster get snapshots to see which servers have it. Free disk space on the others."
-              runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotunderreplicated"
+              action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
+              runbook: "docs/reference/alerts.md#musteretcdsnapshotunderreplicated"
 
   - name: an upgrade waits for a Pod, and later stops at a machine
     interval: 1m
@@ -129,7 +129,7 @@ tests:
             exp_annotations:
               summary: "An upgrade, a reboot or a drain in muster has made no progress for 50m 0s"
               action: "Run muster status to see what is blocking it."
-              runbook: "docs/troubleshooting/alerts.md#mustermaintenanceslow"
+              runbook: "docs/reference/alerts.md#mustermaintenanceslow"
       - eval_time: 2h
         alertname: MusterMaintenanceStopped
         exp_alerts:
@@ -137,7 +137,7 @@ tests:
             exp_annotations:
               summary: "An upgrade or a reboot has stopped in 1 clusters of muster"
               action: "Run muster status to see the machine and the cause."
-              runbook: "docs/troubleshooting/alerts.md#mustermaintenancestopped"
+              runbook: "docs/reference/alerts.md#mustermaintenancestopped"
 
   - name: a healthy fleet of 3 fires no alerts
     interval: 1m
@@ -182,8 +182,8 @@ tests:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
               summary: "muster will lose quorum if another server fails"
-              action: "Find the failed server with muster get servers. Start or replace it."
-              runbook: "docs/troubleshooting/alerts.md#musternofaulttolerance"
+              action: "Find the failed server with muster server list. Start or replace it."
+              runbook: "docs/reference/alerts.md#musternofaulttolerance"
       - eval_time: 20m
         alertname: MusterServerDown
         exp_alerts:
@@ -191,7 +191,7 @@ tests:
             exp_annotations:
               summary: "Server c is unreachable"
               action: "Check journalctl -u muster. If the host is lost, replace the server."
-              runbook: "docs/troubleshooting/alerts.md#musterserverdown"
+              runbook: "docs/reference/alerts.md#musterserverdown"
 
   - name: 1 of 5 servers is down, and another failure is tolerated
     interval: 1m
@@ -217,7 +217,7 @@ tests:
             exp_annotations:
               summary: "muster has no leader; changes and joins are blocked"
               action: "Start servers until quorum is restored. If they are permanently lost, follow the runbook."
-              runbook: "docs/troubleshooting/alerts.md#musternoleader"
+              runbook: "docs/reference/alerts.md#musternoleader"
 
   - name: frequent leader changes, a sealed server, and a lagging server with a slow disk
     interval: 1m
@@ -237,7 +237,7 @@ tests:
             exp_annotations:
               summary: "muster had 15 leader changes in 15 minutes"
               action: "Check disk and network latency: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
-              runbook: "docs/troubleshooting/alerts.md#musterfrequentleaderchanges"
+              runbook: "docs/reference/alerts.md#musterfrequentleaderchanges"
       - eval_time: 30m
         alertname: MusterSealed
         exp_alerts:
@@ -245,7 +245,7 @@ tests:
             exp_annotations:
               summary: "b is sealed and cannot serve requests"
               action: "Restore the seal key. The server log shows the expected location. See deploy/README.md."
-              runbook: "docs/troubleshooting/alerts.md#mustersealed"
+              runbook: "docs/reference/alerts.md#mustersealed"
       - eval_time: 30m
         alertname: MusterServerBehind
         exp_alerts:
@@ -253,7 +253,7 @@ tests:
             exp_annotations:
               summary: "Server 3 of muster is 5000 entries behind"
               action: "Check the disk, network and log of that server."
-              runbook: "docs/troubleshooting/alerts.md#musterserverbehind"
+              runbook: "docs/reference/alerts.md#musterserverbehind"
       - eval_time: 30m
         alertname: MusterDiskSlow
         exp_alerts:
@@ -261,15 +261,15 @@ tests:
             exp_annotations:
               summary: "99th percentile write latency is 495ms on c"
               action: "Move /var/lib/muster to a dedicated or faster disk."
-              runbook: "docs/troubleshooting/alerts.md#musterdiskslow"
+              runbook: "docs/reference/alerts.md#musterdiskslow"
       - eval_time: 30m
         alertname: MusterProposalsFailing
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
               summary: "Commands in muster are failing to commit"
-              action: "Find the unreachable server with muster get servers."
-              runbook: "docs/troubleshooting/alerts.md#musterproposalsfailing"
+              action: "Find the unreachable server with muster server list."
+              runbook: "docs/reference/alerts.md#musterproposalsfailing"
 
   - name: failed, stuck and pending machines are counted once across servers
     interval: 1m
@@ -287,7 +287,7 @@ tests:
             exp_annotations:
               summary: "3 machines in muster failed to join and need intervention"
               action: "Find the cause with muster get nodes. Fix it and run muster node retry."
-              runbook: "docs/troubleshooting/alerts.md#mustermachinefailed"
+              runbook: "docs/reference/alerts.md#mustermachinefailed"
       - {eval_time: 15m, alertname: MusterMachineStuck}
       - eval_time: 20m
         alertname: MusterMachineStuck
@@ -296,7 +296,7 @@ tests:
             exp_annotations:
               summary: "A machine of muster has been in Joining for 20m 0s"
               action: "Run muster get nodes to see the machine and what is blocking it."
-              runbook: "docs/troubleshooting/alerts.md#mustermachinestuck"
+              runbook: "docs/reference/alerts.md#mustermachinestuck"
       - {eval_time: 30m, alertname: MusterMachinePendingApproval}
       - eval_time: 40m
         alertname: MusterMachinePendingApproval
@@ -305,7 +305,7 @@ tests:
             exp_annotations:
               summary: "A machine has been waiting for approval for 40m 0s"
               action: "Run muster get nodes, then muster node approve or muster node deny."
-              runbook: "docs/troubleshooting/alerts.md#mustermachinependingapproval"
+              runbook: "docs/reference/alerts.md#mustermachinependingapproval"
 
   - name: certificate renewal is overdue in one fleet and completes in another
     interval: 1m
@@ -322,7 +322,7 @@ tests:
             exp_annotations:
               summary: "Certificate renewal is overdue on 2 control planes"
               action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
-              runbook: "docs/troubleshooting/alerts.md#mustercertificatesnotrenewed"
+              runbook: "docs/reference/alerts.md#mustercertificatesnotrenewed"
       - eval_time: 2h
         alertname: MusterControlPlaneCertificatesExpiring
         exp_alerts:
@@ -330,7 +330,7 @@ tests:
             exp_annotations:
               summary: "A control plane certificate expires in 2d 0h 0m 0s and has not been renewed"
               action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
-              runbook: "docs/troubleshooting/alerts.md#mustercontrolplanecertificatesexpiring"
+              runbook: "docs/reference/alerts.md#mustercontrolplanecertificatesexpiring"
 
   - name: an expiring certificate, token guessing and file descriptor exhaustion
     interval: 1m
@@ -346,8 +346,8 @@ tests:
           - exp_labels: {job: muster, name: front-proxy-ca.crt, severity: warning}
             exp_annotations:
               summary: "Certificate front-proxy-ca.crt of muster expires in 10d 0h 0m 0s"
-              action: "Find the cluster with muster describe cluster. Rotate cluster CAs with muster cluster rotate-ca."
-              runbook: "docs/troubleshooting/alerts.md#mustercertificateexpiring"
+              action: "Find the cluster with muster cluster describe. Rotate cluster CAs with muster cluster rotate-ca."
+              runbook: "docs/reference/alerts.md#mustercertificateexpiring"
       - eval_time: 2h
         alertname: MusterAuthenticationFailures
         exp_alerts:
@@ -355,7 +355,7 @@ tests:
             exp_annotations:
               summary: "30 identities were rejected in 15 minutes: token"
               action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
-              runbook: "docs/troubleshooting/alerts.md#musterauthenticationfailures"
+              runbook: "docs/reference/alerts.md#musterauthenticationfailures"
       - eval_time: 2h
         alertname: MusterFileDescriptorsLow
         exp_alerts:
@@ -363,7 +363,7 @@ tests:
             exp_annotations:
               summary: "a has used 90% of its file descriptor limit"
               action: "Raise LimitNOFILE in the unit. Each agent uses 1 descriptor."
-              runbook: "docs/troubleshooting/alerts.md#musterfiledescriptorslow"
+              runbook: "docs/reference/alerts.md#musterfiledescriptorslow"
 
   - name: all servers are down
     interval: 1m
@@ -378,7 +378,7 @@ tests:
             exp_annotations:
               summary: "All servers of muster are unreachable"
               action: "Run systemctl start muster on each server."
-              runbook: "docs/troubleshooting/alerts.md#musterallserversdown"
+              runbook: "docs/reference/alerts.md#musterallserversdown"
 
   - name: an isolated leader still reports itself as the leader
     interval: 1m
@@ -392,8 +392,8 @@ tests:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
               summary: "muster has lost quorum; changes and joins are blocked"
-              action: "List the servers with muster get servers --stale. Start those that are down."
-              runbook: "docs/troubleshooting/alerts.md#musternoquorum"
+              action: "List the servers with muster server list --stale. Start those that are down."
+              runbook: "docs/reference/alerts.md#musternoquorum"
 
   - name: a rack is disconnected, and other machines are unhealthy
     interval: 1m
@@ -413,7 +413,7 @@ tests:
             exp_annotations:
               summary: "25% of a pool in muster is disconnected"
               action: "Find the pool with muster status. Check shared switches and power supplies."
-              runbook: "docs/troubleshooting/alerts.md#mustermanymachinesdisconnected"
+              runbook: "docs/reference/alerts.md#mustermanymachinesdisconnected"
       - eval_time: 20m
         alertname: MusterMachineDisconnected
         exp_alerts:
@@ -421,7 +421,7 @@ tests:
             exp_annotations:
               summary: "A machine in muster has been disconnected for 19m 0s"
               action: "Run muster status to see the machine, and whether it is unresponsive or its agent exited."
-              runbook: "docs/troubleshooting/alerts.md#mustermachinedisconnected"
+              runbook: "docs/reference/alerts.md#mustermachinedisconnected"
       - eval_time: 20m
         alertname: MusterKubeletDown
         exp_alerts:
@@ -429,7 +429,7 @@ tests:
             exp_annotations:
               summary: "The kubelet is down on 2 machines in muster"
               action: "Find the machines with muster status. Run systemctl restart kubelet on each."
-              runbook: "docs/troubleshooting/alerts.md#musterkubeletdown"
+              runbook: "docs/reference/alerts.md#musterkubeletdown"
       - eval_time: 20m
         alertname: MusterMachineNotReady
         exp_alerts:
@@ -437,7 +437,7 @@ tests:
             exp_annotations:
               summary: "3 machines in muster are no longer Ready"
               action: "Run muster status to see the machines and the cause."
-              runbook: "docs/troubleshooting/alerts.md#mustermachinenotready"
+              runbook: "docs/reference/alerts.md#mustermachinenotready"
       - eval_time: 20m
         alertname: MusterMachinePreflightFailing
         exp_alerts:
@@ -445,7 +445,7 @@ tests:
             exp_annotations:
               summary: "4 machines in muster fail preflight checks"
               action: "Run muster status, or muster-agent preflight on each machine."
-              runbook: "docs/troubleshooting/alerts.md#mustermachinepreflightfailing"
+              runbook: "docs/reference/alerts.md#mustermachinepreflightfailing"
       - eval_time: 20m
         alertname: MusterMachineLocked
         exp_alerts:
@@ -453,7 +453,7 @@ tests:
             exp_annotations:
               summary: "6 machines of muster are locked"
               action: "Run muster status to see the cause. If it is expected, run muster node unlock."
-              runbook: "docs/troubleshooting/alerts.md#mustermachinelocked"
+              runbook: "docs/reference/alerts.md#mustermachinelocked"
 
   - name: 1 server is partitioned, and all machines are disconnected for 1 minute after a restart
     interval: 1m

@@ -65,13 +65,13 @@ fn grafana_panels_and_prometheus_alerts_use_only_metrics_that_the_servers_export
 #[test]
 fn every_alert_links_to_its_runbook_section() -> Result<()> {
     let rules = std::fs::read_to_string(Path::new(DEPLOY).join("prometheus/muster.rules.yaml"))?;
-    let page = std::fs::read_to_string(Path::new(DEPLOY).join("../docs/troubleshooting/alerts.md"))?;
+    let page = std::fs::read_to_string(Path::new(DEPLOY).join("../docs/reference/alerts.md"))?;
     let alerts: Vec<&str> = rules.split("- alert: ").skip(1).collect();
     ensure!(alerts.len() > 20 && alerts.len() == page.matches("\n## Muster").count(), "{} alerts", alerts.len());
     for alert in alerts {
         let name = alert.lines().next().unwrap_or_default();
         ensure!(
-            alert.contains(&format!("docs/troubleshooting/alerts.md#{}\"", name.to_lowercase())),
+            alert.contains(&format!("docs/reference/alerts.md#{}\"", name.to_lowercase())),
             "{name} names no runbook"
         );
         let (_, rest) = page.split_once(&format!("\n## {name}\n")).with_context(|| format!("{name} has no section"))?;

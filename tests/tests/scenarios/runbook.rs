@@ -25,7 +25,7 @@ const PROCEDURES: [(&str, &str); 11] = [
     ("troubleshooting/disaster-recovery.md", "One server is lost"),
     ("admin/high-availability.md", "Add a server"),
     ("troubleshooting/disaster-recovery.md", "Quorum is lost"),
-    ("troubleshooting/disaster-recovery.md", "All servers are lost"),
+    ("troubleshooting/restore-fleet.md", "Restore from a file"),
 ];
 /// Read-only commands, which are retried until they print the expected output.
 const READ_ONLY_COMMANDS: [&str; 6] = ["status", "list", "doctor", "get", "verify", "journalctl"];
@@ -68,7 +68,7 @@ impl Scenario {
         let faults = VecDeque::from([
             ("One server is lost", Self::one_is_lost as Fault),
             ("Quorum is lost", Self::the_quorum_is_lost),
-            ("All servers are lost", Self::all_are_lost),
+            ("Restore from a file", Self::all_are_lost),
         ]);
         Ok(Self { fleet, machine, here, new: 3, faults, printed: String::new(), waiting: None })
     }

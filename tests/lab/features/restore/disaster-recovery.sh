@@ -54,7 +54,7 @@ test_site_lost() {
   for_each destroy s1 "${hosts[@]}"
   server_host s1
 
-  # The commands of docs/troubleshooting/disaster-recovery.md. Only the bucket and the key file are left.
+  # The commands of docs/troubleshooting/total-loss.md. Only the bucket and the key file are left.
   check_succeeds "1: the fleet is restored" \
     node exec s1 sh -c "set -a; . $WORK/s3/credentials; muster server init --restore '$bucket' --key-file $WORK/backup.key"
   empty_machine n7
