@@ -36,7 +36,7 @@ stage_files() { # FOLDER: stages the file trees of both packages
   completions muster
   documents muster
   for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*,ansible/*.yml,ansible/roles/*/*/*} \
-    docs/{*.md,*.png,*/*.md} examples/{*.*,*/*.*,*/*/*}; do
+    docs/{*.md,*.png,*/*.md,images/*} examples/{*.*,*/*.*,*/*/*}; do
     put 644 "$page" "usr/share/doc/muster/$page"
   done
   chmod 755 "$root"/usr/share/doc/muster/examples/{client.py,pipeline.sh}

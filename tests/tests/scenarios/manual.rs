@@ -223,15 +223,68 @@ fn readme_manual_and_examples_use_one_kubernetes_release_that_has_run() -> Resul
 }
 
 #[test]
-fn docs_table_of_contents_lists_every_decision_record() -> Result<()> {
+fn index_lists_every_decision_record() -> Result<()> {
     let mut list = String::new();
-    for path in files("docs/decisions")? {
+    for path in files("docs/decisions")?.into_iter().filter(|path| !path.ends_with("README.md")) {
         let text = fs::read_to_string(&path)?;
         let title = text.lines().next().and_then(|line| line.strip_prefix("# ")?.split_once(". "));
         let (number, title) = title.with_context(|| format!("{} must start with `# N. Title`", path.display()))?;
-        list += &format!("- [ADR {number}: {title}](decisions/{})\n", path.file_name().unwrap().to_string_lossy());
+        list += &format!("- [ADR {number}: {title}]({})\n", path.file_name().unwrap().to_string_lossy());
     }
-    check_generated("SUMMARY.md", &list)
+    check_generated("decisions/README.md", &list)
+}
+
+/// Returns the Markdown files in a directory of the repository and in its subdirectories.
+fn pages(directory: &str) -> Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for path in files(directory)? {
+        if path.is_dir() {
+            found.extend(pages(&path.strip_prefix(root())?.to_string_lossy())?);
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            found.push(path);
+        }
+    }
+    Ok(found)
+}
+
+#[test]
+fn table_of_contents_lists_every_page_except_those_for_contributors() -> Result<()> {
+    let docs = root().join("docs");
+    let summary = fs::read_to_string(docs.join("SUMMARY.md"))?;
+    for path in pages("docs")?.iter().filter(|path| !path.ends_with("SUMMARY.md")) {
+        let page = path.strip_prefix(&docs)?;
+        let is_listed = summary.contains(&format!("]({})", page.display()));
+        if page.starts_with("development") || page.starts_with("decisions") {
+            ensure!(!is_listed, "{} is for contributors; remove it from docs/SUMMARY.md", page.display());
+        } else {
+            ensure!(is_listed, "add {} to docs/SUMMARY.md", page.display());
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn readme_and_task_pages_are_short() -> Result<()> {
+    /// The number of words, as `wc -w` counts them, from which a page is too long.
+    const WORD_LIMIT: usize = 900;
+
+    let mut paths = vec![root().join("README.md")];
+    for section in ["getting-started", "provisioning", "clusters", "admin", "troubleshooting"] {
+        paths.extend(pages(&format!("docs/{section}"))?);
+    }
+    let mut too_long = Vec::new();
+    for path in paths {
+        let words = fs::read_to_string(&path)?.split_whitespace().count();
+        if words >= WORD_LIMIT {
+            too_long.push(format!("{} ({words})", path.display()));
+        }
+    }
+    ensure!(
+        too_long.is_empty(),
+        "these pages have {WORD_LIMIT} words or more; move their edge cases to docs/reference: {}",
+        too_long.join(", ")
+    );
+    Ok(())
 }
 
 /// Copies the example cluster files into `directory`, and returns their paths. Adds the encryption key
