@@ -21,7 +21,7 @@ tests:
           - exp_labels: {job: muster, cluster: prod, severity: warning}
             exp_annotations:
               summary: "Cluster prod of muster has drifted from its cluster file"
-              action: "muster cluster describe shows the local changes, and the lines that keep them."
+              action: "muster describe cluster shows the local changes, and the lines that keep them."
               runbook: "docs/reference/alerts.md#musterclusterdrifted"
       - {eval_time: 30m, alertname: MusterClusterDrifted}
       - eval_time: 20m
@@ -46,7 +46,7 @@ tests:
           - exp_labels: {job: muster, cluster: prod, severity: warning}
             exp_annotations:
               summary: "The health of cluster prod of muster is unknown"
-              action: "muster cluster describe shows what cannot be observed, and why."
+              action: "muster describe cluster shows what cannot be observed, and why."
               runbook: "docs/reference/alerts.md#musterclusterunknown"
       - {eval_time: 4m, alertname: MusterClusterDown}
       - {eval_time: 4m, alertname: MusterClusterDegraded}
@@ -110,7 +110,7 @@ tests:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
               summary: "The newest etcd snapshot of 1 clusters in muster is on too few servers"
-              action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
+              action: "Run muster get snapshots to see which servers have it. Free disk space on the others."
               runbook: "docs/reference/alerts.md#musteretcdsnapshotunderreplicated"
 
   - name: an upgrade waits for a Pod, and later stops at a machine
@@ -182,7 +182,7 @@ tests:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
               summary: "muster will lose quorum if another server fails"
-              action: "Find the failed server with muster server list. Start or replace it."
+              action: "Find the failed server with muster get servers. Start or replace it."
               runbook: "docs/reference/alerts.md#musternofaulttolerance"
       - eval_time: 20m
         alertname: MusterServerDown
@@ -268,7 +268,7 @@ tests:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
               summary: "Commands in muster are failing to commit"
-              action: "Find the unreachable server with muster server list."
+              action: "Find the unreachable server with muster get servers."
               runbook: "docs/reference/alerts.md#musterproposalsfailing"
 
   - name: failed, stuck and pending machines are counted once across servers
@@ -346,7 +346,7 @@ tests:
           - exp_labels: {job: muster, name: front-proxy-ca.crt, severity: warning}
             exp_annotations:
               summary: "Certificate front-proxy-ca.crt of muster expires in 10d 0h 0m 0s"
-              action: "Find the cluster with muster cluster describe. Rotate cluster CAs with muster cluster rotate-ca."
+              action: "Find the cluster with muster describe cluster. Rotate cluster CAs with muster cluster rotate-ca."
               runbook: "docs/reference/alerts.md#mustercertificateexpiring"
       - eval_time: 2h
         alertname: MusterAuthenticationFailures
@@ -392,7 +392,7 @@ tests:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
               summary: "muster has lost quorum; changes and joins are blocked"
-              action: "List the servers with muster server list --stale. Start those that are down."
+              action: "List the servers with muster get servers --stale. Start those that are down."
               runbook: "docs/reference/alerts.md#musternoquorum"
 
   - name: a rack is disconnected, and other machines are unhealthy

@@ -36,7 +36,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has lost quorum; changes and joins are blocked"
-          action: "List the servers with muster server list --stale. Start those that are down."
+          action: "List the servers with muster get servers --stale. Start those that are down."
           runbook: "docs/reference/alerts.md#musternoquorum"
 
       - alert: MusterNoFaultTolerance
@@ -47,7 +47,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} will lose quorum if another server fails"
-          action: "Find the failed server with muster server list. Start or replace it."
+          action: "Find the failed server with muster get servers. Start or replace it."
           runbook: "docs/reference/alerts.md#musternofaulttolerance"
 
       - alert: MusterFrequentLeaderChanges
@@ -92,7 +92,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Commands in {{ $labels.job }} are failing to commit"
-          action: "Find the unreachable server with muster server list."
+          action: "Find the unreachable server with muster get servers."
           runbook: "docs/reference/alerts.md#musterproposalsfailing"
 
       # Agents reconnect within 2 minutes after all servers restart.
@@ -166,7 +166,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Cluster {{ $labels.cluster }} of {{ $labels.job }} has drifted from its cluster file"
-          action: "muster cluster describe shows the local changes, and the lines that keep them."
+          action: "muster describe cluster shows the local changes, and the lines that keep them."
           runbook: "docs/reference/alerts.md#musterclusterdrifted"
 
       - alert: MusterClusterUnknown
@@ -175,7 +175,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The health of cluster {{ $labels.cluster }} of {{ $labels.job }} is unknown"
-          action: "muster cluster describe shows what cannot be observed, and why."
+          action: "muster describe cluster shows what cannot be observed, and why."
           runbook: "docs/reference/alerts.md#musterclusterunknown"
 
       - alert: MusterMaintenanceStopped
@@ -220,7 +220,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The newest etcd snapshot of {{ $value }} clusters in {{ $labels.job }} is on too few servers"
-          action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
+          action: "Run muster get snapshots to see which servers have it. Free disk space on the others."
           runbook: "docs/reference/alerts.md#musteretcdsnapshotunderreplicated"
 
       - alert: MusterBackupOld
@@ -276,7 +276,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Certificate {{ $labels.name }} of {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
-          action: "Find the cluster with muster cluster describe. Rotate cluster CAs with muster cluster rotate-ca."
+          action: "Find the cluster with muster describe cluster. Rotate cluster CAs with muster cluster rotate-ca."
           runbook: "docs/reference/alerts.md#mustercertificateexpiring"
 
       - alert: MusterCertificatesNotRenewed
