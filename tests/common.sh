@@ -37,10 +37,10 @@ use_throwaway_openpgp_key() {
   gpg --quiet --batch --passphrase '' --quick-generate-key throwaway rsa2048 sign never
 }
 
-# Prints the commands in the code blocks below a heading of a page. Fails if there are none. Needs TOP, the repository's root.
+# Prints the code blocks below a heading of a page, except `text` blocks. Fails if there are none. Needs TOP, the repository's root.
 commands_in() { # PAGE HEADING
-  awk -v heading="$2" '/^ *```/ { code = !code; next } !code && sub(/^#+ /, "") { inside = $0 == heading } inside && code { sub(/^ +/, ""); print }' \
-    "$TOP/$1" | grep . || die "$1 has no commands below '$2'"
+  awk -v heading="$2" '/^ *```/ { code = !code; is_output = /```text/; next } !code && sub(/^#+ /, "") { inside = $0 == heading }
+    inside && code && !is_output { sub(/^ +/, ""); print }' "$TOP/$1" | grep . || die "$1 has no commands below '$2'"
 }
 
 # Asks the fleet through the caller's function `muster`.

@@ -21,7 +21,7 @@ from .shards import LANES, TOP, Entry, Failure
 TIMEOUT = "90m"
 # The variables that make a test check less or rewrite what it expects, apart from those that an entry sets.
 TEST_SETTINGS = [
-    "AGENTS", "FUZZ_TARGET", "LAB_DIR", "LEADERS_KILLED", "MUSTER_BLESS", "OFFICIAL", "OPERATION_PAIRS", "PROPTEST_RNG_SEED", "SCENARIO_SEED",
+    "AGENTS", "FUZZ_TARGET", "LAB_DIR", "LEADERS_KILLED", "MANUAL_PAGES", "MUSTER_BLESS", "OFFICIAL", "OPERATION_PAIRS", "PROPTEST_RNG_SEED", "SCENARIO_SEED",
     "SIMULATION_DUPLICATES", "TEST_SEED", "THOUSAND", "UPDATE_GOLDEN",
 ]
 

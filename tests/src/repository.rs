@@ -12,9 +12,11 @@ pub struct SourceFile {
     pub text: String,
 }
 
-/// Returns the root of the repository.
+/// Returns the root of the repository. Prefers the `CARGO_MANIFEST_DIR` of the run to that of the
+/// build, so that a test binary also works in another checkout.
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().expect("the package that is being tested exists")
+    let package = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
+    Path::new(&package).join("..").canonicalize().expect("the package that is being tested exists")
 }
 
 /// Returns the files of all packages and of `deploy/`, sorted by path. Does not need git.

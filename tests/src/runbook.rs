@@ -1,9 +1,15 @@
 //! Parses a Markdown runbook into commands, the hosts to run them on, and their expected output.
 
+use std::ops::Range;
+
 use anyhow::{Context as _, Result, bail, ensure};
+use regex::Regex;
 
 /// The wildcard for text that varies between runs.
 const WILDCARD: char = '…';
+
+/// The start of the comment that precedes the generated output of an [`Example`].
+const OUTPUT_MARKER: &str = "<!-- output: ";
 
 /// One step of a runbook.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,15 +40,20 @@ pub enum Action {
     Settings(String),
 }
 
-/// Parses the steps of a Markdown runbook, in order. Ignores `sh` blocks, which have no prompts.
+/// Parses the steps of a Markdown runbook, in order. Ignores `sh` blocks, which have no prompts, and
+/// their generated output.
 ///
 /// # Errors
 /// Fails if a code block line appears before any command or settings block.
 pub fn steps(page: &str) -> Result<Vec<Step>> {
     let (mut steps, mut section, mut block): (Vec<Step>, _, Option<&str>) = (Vec::new(), String::new(), None);
+    let mut previous = "";
     for (line, text) in (1..).zip(page.lines()) {
+        let follows_marker = previous.starts_with(OUTPUT_MARKER);
+        previous = text;
         let step = |does| Step { section: section.clone(), line, does };
         match (block, text.strip_prefix("```")) {
+            (None, Some(_)) if follows_marker => block = Some("output"),
             (None, Some(kind)) => {
                 block = Some(kind);
                 if kind == "toml" {
@@ -55,7 +66,7 @@ pub fn steps(page: &str) -> Result<Vec<Step>> {
                     heading.trim_start_matches('#').trim().clone_into(&mut section);
                 }
             }
-            (Some("sh"), None) => {}
+            (Some("sh" | "output"), None) => {}
             (Some(_), None) => match (split_prompt(text), steps.last_mut().map(|step| &mut step.does)) {
                 (Some((host, text)), _) => {
                     let (text, comment) = text.split_once(" # ").unwrap_or((text, ""));
@@ -69,6 +80,38 @@ pub fn steps(page: &str) -> Result<Vec<Step>> {
         }
     }
     Ok(steps)
+}
+
+/// An `sh` block with generated output: a later `text` block, directly below a line
+/// `<!-- output: SETUP -->`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Example {
+    /// The shell commands in the comment, which run first and whose output is not shown.
+    pub setup: String,
+    /// The lines of the `sh` block.
+    pub commands: String,
+    /// The indentation of the `text` block, if it is in a list.
+    pub indent: String,
+    /// The bytes of the page that hold the lines of the `text` block.
+    pub output: Range<usize>,
+}
+
+/// Parses the examples of a Markdown page, in order.
+///
+/// # Errors
+/// Fails if a marker has no `sh` block above it, or no `text` block directly below it.
+pub fn examples(page: &str) -> Result<Vec<Example>> {
+    let pattern = Regex::new(&format!(r"(?m)^( *){OUTPUT_MARKER}(.+) -->\n *```text\n((?s:.*?))^ *```$"))?;
+    let mut found = Vec::new();
+    for captures in pattern.captures_iter(page) {
+        let output = captures.get(3).context("the pattern has 3 groups")?.range();
+        let (_, rest) = page[..output.start].rsplit_once("```sh\n").context("no sh block precedes the output")?;
+        let (commands, _) = rest.split_once("```").context("the sh block has no end")?;
+        let (indent, setup) = (captures[1].to_owned(), captures[2].to_owned());
+        found.push(Example { setup, commands: commands.trim_end().to_owned(), indent, output });
+    }
+    ensure!(found.len() == page.matches(OUTPUT_MARKER).count(), "a text block must directly follow {OUTPUT_MARKER}");
+    Ok(found)
 }
 
 /// Splits a `host$ command` line into host and command.
@@ -153,6 +196,17 @@ mod tests {
             ]
         );
         assert!(steps("```\nout\n```").is_err());
+    }
+
+    #[test]
+    fn example_has_setup_commands_and_output_and_is_no_runbook_step() {
+        let page = "```sh\nold\n```\n```sh\none\ntwo\n```\n\n<!-- output: fixture -->\n```text\nout\n```\n";
+        let found = examples(page).unwrap();
+        let parts =
+            |example: &Example| format!("{}|{}|{}", example.setup, example.commands, &page[example.output.clone()]);
+        assert_eq!(found.iter().map(parts).collect::<Vec<_>>(), ["fixture|one\ntwo|out\n"]);
+        assert!(steps(page).unwrap().is_empty());
+        assert!(examples(&page.replace("-->\n", "-->\n\n")).is_err());
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! Checks that the generated parts of the manual are current, and that the files in `examples/`
 //! work with the real binaries. `MUSTER_BLESS=1` rewrites the generated parts.
 
+mod outputs;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -263,17 +265,21 @@ fn table_of_contents_lists_every_page_except_those_for_contributors() -> Result<
     Ok(())
 }
 
+fn readme_and_task_pages() -> Result<Vec<PathBuf>> {
+    let mut paths = vec![root().join("README.md")];
+    for section in ["getting-started", "provisioning", "clusters", "admin", "troubleshooting"] {
+        paths.extend(pages(&format!("docs/{section}"))?);
+    }
+    Ok(paths)
+}
+
 #[test]
 fn readme_and_task_pages_are_short() -> Result<()> {
     /// The number of words, as `wc -w` counts them, from which a page is too long.
     const WORD_LIMIT: usize = 900;
 
-    let mut paths = vec![root().join("README.md")];
-    for section in ["getting-started", "provisioning", "clusters", "admin", "troubleshooting"] {
-        paths.extend(pages(&format!("docs/{section}"))?);
-    }
     let mut too_long = Vec::new();
-    for path in paths {
+    for path in readme_and_task_pages()? {
         let words = fs::read_to_string(&path)?.split_whitespace().count();
         if words >= WORD_LIMIT {
             too_long.push(format!("{} ({words})", path.display()));
