@@ -207,7 +207,6 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::NetworkBoot(control_plane), Op::Wipe(control_plane)],
         vec![Op::NetworkBoot(control_plane), Op::RemoveMember(control_plane), Op::Tick(1), Op::Wipe(control_plane)],
         vec![Op::EnableOsUpdates],
-        vec![Op::Defragment],
         vec![Op::Renew(Normal)],
         vec![Op::Renew(Now)],
         vec![Op::Age(None, Certificates::Due)],
@@ -215,9 +214,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::Age(None, Certificates::Expired)],
         vec![Op::LoseCa(control_plane)],
         vec![Op::ExpireKubelet(worker)],
-        vec![Op::OpenSnapshot],
         vec![Op::RestoreCluster(0)],
-        vec![Op::Drill],
         vec![Op::Inject(control_plane, Fault::PoweredOff), Op::RestoreCluster(0)],
         vec![Op::Pause],
         vec![Op::Resume],
@@ -234,8 +231,13 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
     let of_nodes =
         [control_plane, worker].into_iter().flat_map(|at| of_node(at).into_iter().chain(power_operations(at)));
     let held_back = gated_operations(worker).into_iter().chain(ordered_upgrades()).chain(failed_trial_starts());
-    let of_cluster = rotations().into_iter().chain(conversions(control_plane));
+    let of_cluster = rotations().into_iter().chain(conversions(control_plane)).chain(etcd_operations());
     of_nodes.chain(others).chain(failures_and_repairs(worker)).chain(of_cluster).chain(held_back).collect()
+}
+
+/// Returns the operations on etcd's database and its snapshots.
+fn etcd_operations() -> [Vec<Op>; 3] {
+    [vec![Op::Defragment], vec![Op::Drill], vec![Op::OpenSnapshot]]
 }
 
 /// Returns a conversion, and one that fails on machine `at`.
