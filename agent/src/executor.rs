@@ -144,6 +144,13 @@ impl Executor {
         }
     }
 
+    /// Removes the containers of a snapshot's copy whose job could not do that.
+    pub(crate) async fn remove_snapshot_copy(&self) {
+        if let Self::Kubeadm(kubeadm) = self {
+            Box::pin(kubeadm.remove_snapshot_copy()).await;
+        }
+    }
+
     /// Returns the control plane's certificate expiry dates and stopped Pods; both are empty on a
     /// worker. Cheap enough to call every few seconds.
     pub fn control_plane(&self) -> ControlPlane {

@@ -4,7 +4,6 @@ pub(crate) mod api;
 pub mod cluster_version;
 pub(crate) mod controller;
 pub(crate) mod download_check;
-mod drain_obstacles;
 pub mod encryption;
 mod endpoint;
 pub mod generations;

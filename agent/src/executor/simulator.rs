@@ -300,6 +300,7 @@ impl Simulator {
                 node: Some(Box::new(NodeObservation { found: true, ready: true, ..node(&self.options.seed) })),
                 ..Observations::default()
             },
+            JobKind::DefragmentEtcd => crate::jobs::done("simulated: defragmented the etcd member".to_owned()),
             _ => Observations::default(),
         })
     }

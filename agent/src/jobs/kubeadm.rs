@@ -65,6 +65,8 @@ pub struct Kubeadm {
     ///
     /// [`ImagePulls`]: super::image_pulls::ImagePulls
     pub(crate) prefetching: Arc<tokio::sync::Mutex<()>>,
+    /// Held while the copy of an etcd snapshot runs or is removed.
+    pub(crate) snapshot_copy: Arc<tokio::sync::Mutex<()>>,
     /// The cached result of the last check for a reboot required by package updates.
     pub(crate) reboot_cache: Arc<NeedsRestartingCache>,
     /// The last count of the pending OS updates.
@@ -85,6 +87,7 @@ impl Kubeadm {
             requirements: Arc::default(),
             checking: Arc::default(),
             prefetching: Arc::default(),
+            snapshot_copy: Arc::default(),
             reboot_cache: Arc::default(),
             updates_cache: Arc::default(),
             drift: Arc::default(),

@@ -89,7 +89,7 @@ impl Kubeadm {
     /// Runs a `run-snapshot-copy` job, and removes its containers and files however it ends.
     pub(crate) async fn run_snapshot_copy(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let JobArgument::SnapshotCopy(argument) = &job.argument else { return JobResult::Failed(job.wrong_argument()) };
-        let runtime = Runtime::of(self).await;
+        let (_running, runtime) = (self.snapshot_copy.lock().await, Runtime::of(self).await);
         let work = timeout(argument.limit(), Box::pin(self.start_and_serve(job, reporter, argument, &runtime)));
         let outcome = job.stop.run_until_cancelled(work).await;
         if let Err(why) = Box::pin(remove(self.host.as_ref(), &runtime)).await {
@@ -108,8 +108,10 @@ impl Kubeadm {
         }
     }
 
-    /// Removes what a copy has left behind because the agent was killed, or the machine lost power.
+    /// Removes what a copy has left behind because the agent was killed, the machine lost power, or the container
+    /// runtime was down. Leaves a running copy alone.
     pub(crate) async fn remove_snapshot_copy(&self) {
+        let Ok(_removing) = self.snapshot_copy.try_lock() else { return };
         if self.host.exists(ROOT)
             && let Err(why) = Box::pin(remove(self.host.as_ref(), &Runtime::of(self).await)).await
         {
@@ -163,8 +165,8 @@ impl SnapshotCopy<'_> {
     }
 }
 
-/// Removes the copy's containers and files. Keeps the empty [`ROOT`] if a container may be left, so that the next job
-/// or the next start of the agent tries again.
+/// Removes the copy's containers and files. Keeps the empty [`ROOT`] if a container may be left, so that
+/// [`Kubeadm::remove_snapshot_copy`] tries again.
 async fn remove(host: &dyn Host, runtime: &Runtime) -> Result<(), String> {
     if !host.exists(ROOT) {
         return Ok(());

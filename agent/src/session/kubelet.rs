@@ -70,6 +70,7 @@ impl Session {
             if executor.has_host_changed().await {
                 drop(events.send(Event::HostChanged).await);
             }
+            executor.remove_snapshot_copy().await;
         });
         if let FactSource::Machine(sources) = &self.agent.settings.facts {
             let (root, events) = (sources.root.clone(), self.events.0.clone());

@@ -104,7 +104,8 @@ pub(crate) fn print(operation: &Operation, text: &str, console: &mut Console) ->
 
 /// Describes the work `what`, followed by a line for each thing that its operations would wait for.
 pub(crate) fn describe_dry_run(what: &str, planned: &OperationList) -> String {
-    let waits = planned.items.iter().flat_map(|operation| &operation.waits).map(|wait| format!("  {}", plain(wait)));
+    let waits =
+        planned.items.iter().flat_map(|operation| &operation.waits).map(|wait| format!("  waits: {}", plain(wait)));
     [what.to_owned()].into_iter().chain(waits).collect::<Vec<_>>().join("\n")
 }
 

@@ -95,7 +95,7 @@ fn describe(request: &PowerRequest) -> String {
         Action::Reinstall => {
             format!("Remove {names} from the cluster, destroy the data on their system disks{approval}")
         }
-        Action::Fence => format!("Cut the power of {names}, and delete their Pods"),
+        Action::Fence => format!("Cut the power of {names}, and delete the Pods there"),
         Action::FencePoweredOff => format!("Delete the Pods of {names}"),
         _ => format!("Cut the power of {names}, without a drain"),
     }

@@ -19,6 +19,9 @@ pub struct Selection {
     /// Select clusters by their labels, e.g. env=staging
     #[arg(short = 'l', long, value_name = "LABELS", value_parser = parse_selector, conflicts_with = "name")]
     pub selector: Option<LabelSelector>,
+    /// Select all clusters
+    #[arg(long, conflicts_with_all = ["name", "selector"])]
+    pub all: bool,
 }
 
 /// The arguments of every command that can change several clusters.
@@ -36,6 +39,11 @@ pub struct ChangeArgs {
 }
 
 impl Selection {
+    /// Checks whether the arguments can select more than one cluster.
+    pub(crate) fn is_of_several(&self) -> bool {
+        self.all || self.selector.is_some()
+    }
+
     /// Returns the selected clusters, sorted by name. `chosen` is the value of `--cluster`.
     ///
     /// # Errors
@@ -43,6 +51,15 @@ impl Selection {
     pub(crate) async fn resolve(&self, chosen: Option<&str>, session: &Session) -> Result<Vec<Cluster>, Failure> {
         match &self.selector {
             Some(selector) => matching(selector, session).await,
+            None if self.all => {
+                let mut clusters = session.clusters("").await?;
+                clusters.sort_by_key(|cluster| show::spec(cluster).name);
+                if clusters.is_empty() {
+                    Err(Failure::not_found("there are no clusters".to_owned()))
+                } else {
+                    Ok(clusters)
+                }
+            }
             None => Ok(vec![session.chosen_cluster(self.name.as_deref().or(chosen)).await?]),
         }
     }
@@ -51,7 +68,7 @@ impl Selection {
 impl ChangeArgs {
     /// Checks whether a command that changes one cluster without a plan needs one.
     pub(crate) fn needs_plan(&self) -> bool {
-        self.dry_run || self.clusters.selector.is_some()
+        self.dry_run || self.clusters.is_of_several()
     }
 }
 

@@ -195,8 +195,8 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
         ));
         console.info(
             "It held the CA keys of the fleet and of all clusters. If they may be compromised: muster fleet ca \
-             rotate; muster cluster credentials for imported clusters; and rotate each cluster's CAs as the \
-             Kubernetes documentation describes",
+             rotate; muster cluster credentials for imported clusters; and for each cluster: muster cluster \
+             rotate-ca NAME --compromised",
         );
     }
     console.next("muster get servers shows when it has left; wipe its data directory before its machine joins again");

@@ -1,5 +1,7 @@
 //! RPCs for Kubernetes upgrades, drains and reboots.
 
+mod drain_obstacles;
+
 use std::collections::BTreeSet;
 
 use muster_model::release::Release;
@@ -78,7 +80,7 @@ pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
     if body.dry_run {
         let mut response = operations::api::dry_run(server, &request, command.clone())?;
         for operation in &mut response.get_mut().items {
-            Box::pin(super::drain_obstacles::add(server, &command, operation)).await;
+            Box::pin(drain_obstacles::add(server, &command, operation)).await;
         }
         return Ok(response);
     }

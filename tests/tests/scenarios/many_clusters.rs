@@ -228,6 +228,8 @@ fn selector_changes_only_the_matching_clusters_and_reports_each_outcome() -> Res
             outcomes(&server, &format!("{change} -l env=prod --dry-run"), 0)?,
             ["prod-a Planned", "prod-b Planned"]
         );
+        let of_all = outcomes(&server, &format!("{change} --all --dry-run"), 0)?;
+        assert_eq!(of_all, outcomes(&server, &format!("{change} -l env --dry-run"), 0)?, "{change}");
         let unconfirmed = run(&server, &format!("{change} -l env=prod"))?;
         ensure!(unconfirmed.code == 2 && unconfirmed.stderr.matches("2 clusters?").count() == 1, "{unconfirmed:?}");
         let empty = run(&server, &format!("{change} -l env=test --yes"))?;

@@ -143,7 +143,7 @@ fn collect() -> Result<Collected> {
     write("readyz", server.http("/readyz?verbose")?.1)?;
     for (name, args) in [
         ("events", &["events"][..]),
-        ("nodes", &["get", "nodes", "-o", "wide"]),
+        ("nodes", &["get", "nodes"]),
         ("tokens", &["get", "tokens"]),
         ("clusters", &["get", "clusters"]),
         ("status", &["status"]),
@@ -151,6 +151,7 @@ fn collect() -> Result<Collected> {
         write(name, server.done(&[args, &["-o", "json"]].concat())?)?;
         write(&format!("{name}.txt"), server.done(args)?)?;
     }
+    write("nodes.wide", server.done(&["get", "nodes", "-o", "wide"])?)?;
     for machine in &machines {
         write(&format!("{}.log", machine.name()), server.done(&["logs", machine.name()])?)?;
         write(&format!("{}.described", machine.name()), server.done(&["describe", "node", machine.name()])?)?;

@@ -199,7 +199,8 @@ async fn single_use_token_admits_one_machine_across_leader_failover() -> Result<
     println!("{} enrolled before or during the kill, {broken} got no response", early.len());
     assert!(early.len() <= 1 && broken > 0, "{early:?} enrolled, {broken} got no response");
 
-    // The same machines retry with the same keys on the 2 surviving servers.
+    // The same machines retry with the same keys on the 2 surviving servers, which can answer once they have a leader.
+    survivors.fleet.leader_other_than(leader)?;
     Arc::get_mut(&mut survivors).context("the fleet is still shared")?.dead = Some(leader);
     let answers = all_at_once(&survivors, &machines, &token).await?;
     let winner = check_single_winner(&early, &answers)?;

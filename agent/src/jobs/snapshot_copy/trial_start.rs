@@ -118,6 +118,7 @@ impl Trial<'_> {
             // The copy may be what made the machine restart.
             return Some(skipped("the agent or its machine restarted during the job"));
         }
+        let _running = kubeadm.snapshot_copy.lock().await;
         let (host, runtime) = (kubeadm.host.as_ref(), Runtime::of(kubeadm).await);
         let outcome = tokio::select! {
             biased;

@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn other_errors_are_unchanged() {
-        assert!(error_of("muster clustr").contains("a similar subcommand exists"));
+        assert!(error_of("muster clustr").contains("similar subcommands exist: 'user', 'cluster'"));
         assert!(error_of("muster get nodes -o delete").contains("possible values"));
     }
 }

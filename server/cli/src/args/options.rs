@@ -216,8 +216,8 @@ fn for_fleet(command: &FleetCommand) -> AcceptedOptions {
 fn for_etcd(command: &EtcdCommand, chosen: Option<&str>) -> AcceptedOptions {
     accepts(CLIENT, NAMED).cluster(match command {
         EtcdCommand::Defragment(args) => {
-            let Selection { name, selector } = &args.change.clusters;
-            selector.is_none() && cluster_option_agrees(name.as_deref(), chosen)
+            let clusters = &args.change.clusters;
+            !clusters.is_of_several() && cluster_option_agrees(clusters.name.as_deref(), chosen)
         }
         EtcdCommand::Remove(args) => cluster_option_agrees(Some(&args.name), chosen),
     })
@@ -228,7 +228,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
     let optional =
         |name: &Option<String>| accepts(CLIENT, NAMED).cluster(cluster_option_agrees(name.as_deref(), chosen));
     let selected = |clusters: &Selection, formats| {
-        let agrees = clusters.selector.is_none() && cluster_option_agrees(clusters.name.as_deref(), chosen);
+        let agrees = !clusters.is_of_several() && cluster_option_agrees(clusters.name.as_deref(), chosen);
         accepts(CLIENT, formats).cluster(agrees)
     };
     match command {

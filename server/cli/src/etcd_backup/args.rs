@@ -15,10 +15,10 @@ pub enum SnapshotCommand {
         #[command(flatten)]
         change: ChangeArgs,
         /// Control plane node that takes the snapshot [default: the next in turn]
-        #[arg(long, conflicts_with_all = ["selector", "dry_run"])]
+        #[arg(long, conflicts_with_all = ["selector", "all", "dry_run"])]
         node: Option<String>,
         /// Copy the node's etcd data even if its member has no quorum or is not running
-        #[arg(long, requires = "node", conflicts_with_all = ["selector", "dry_run"])]
+        #[arg(long, requires = "node", conflicts_with_all = ["selector", "all", "dry_run"])]
         without_quorum: bool,
     },
     /// Verify that a snapshot can be restored, without touching the live cluster

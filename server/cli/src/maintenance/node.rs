@@ -67,6 +67,9 @@ pub(crate) async fn run(
         let text = plain(&format!("node/{} {outcome}", node.name));
         console.print_result("Node", node, &plain(&node_name(node)), &text)?;
     }
+    if action == Action::Cordon && !started.items.is_empty() {
+        console.info("A cordon runs as a drain that evicts no Pods.");
+    }
     operation::finish(&started.items, which.no_wait, session, console).await
 }
 

@@ -32,7 +32,7 @@ pub(crate) async fn upgrade(
     console: &mut Console,
 ) -> Result<(), Failure> {
     let upgrade = Upgrade { args, sources: Sources::read(&args.rollout, console)? };
-    if args.change.clusters.selector.is_some() {
+    if args.change.clusters.is_of_several() {
         let until = Until::unless(args.no_wait);
         return Box::pin(change::run_on_selection(&upgrade, (&args.change, chosen), until, session, console)).await;
     }

@@ -138,9 +138,9 @@ fn token_table_shows_the_remaining_lifetime_of_each_token() {
     };
     assert_eq!(
         token_table(&[token, spent], false, now()).render(false),
-        "ID         KIND        STATE     CLUSTER   POOL     NODE     USES     TTL\n\
-         abcd1234   enrolment   Live      prod      w        n1       1/1      120m\n\
-         ffff0000   bootstrap   Expired   <none>    <none>   <none>   <none>   expired\n"
+        "ID         KIND        STATE     CLUSTER   POOL     NODE     USES-LEFT   TTL\n\
+         abcd1234   enrolment   Live      prod      w        n1       1/1         120m\n\
+         ffff0000   bootstrap   Expired   <none>    <none>   <none>   <none>      expired\n"
     );
     let missing = Token { in_cluster: "missing".into(), state: token::State::Present.into(), ..Token::default() };
     assert!(token_table(&[missing], false, now()).render(true).contains("\u{1b}[31mPresent (missing)\u{1b}[0m"));

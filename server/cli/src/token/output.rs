@@ -10,7 +10,7 @@ use crate::show::Columns;
 use crate::show::listing::Item;
 
 const COLUMNS: Columns =
-    Columns { all: "ID KIND STATE CLUSTER POOL NODE USES TTL IN-CLUSTER ROLE NODE-ID AGE SELECTOR", narrow: 8 };
+    Columns { all: "ID KIND STATE CLUSTER POOL NODE USES-LEFT TTL IN-CLUSTER ROLE NODE-ID AGE SELECTOR", narrow: 8 };
 
 /// Formats the remaining and initial number of uses. Returns an empty string for a token without a
 /// use limit.

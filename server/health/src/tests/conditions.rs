@@ -79,7 +79,7 @@ fn healthy_and_inapplicable_conditions_are_not_problems() {
 #[test]
 fn false_condition_is_reported_immediately_with_cause_and_fix() {
     for (kind, reason, what, fix) in [
-        ("CertificatesValid", "Expired", "have expired on w1", "describe prod"),
+        ("CertificatesValid", "Expired", "have expired on w1", "describe cluster prod"),
         ("CertificatesValid", "ManualRenewalDue", "must be renewed by hand", "sign new ones"),
         ("CertificatesValid", "CAExpiring", "a CA of prod", "muster cluster rotate-ca prod"),
         ("EtcdQuorum", "QuorumLost", "lost its quorum", "do not reset"),

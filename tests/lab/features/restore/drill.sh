@@ -6,10 +6,11 @@
 #   damaged      An object that cannot be decoded fails the drill, and so does a damaged file on the server.
 #   confined     The copy has no network but loopback, has its limits, and is unknown to the kubelet. Another job ends it.
 #   no-space     A drill on a full disk is skipped.
+#   runtime-down The copy is removed once the container runtime, which stopped during a drill, is back.
 #   power-cut    A power cut during a drill leaves nothing behind.
 #   large        A database of 1 GiB is drilled. Prints the time and the memory.
 set -euo pipefail
-SECTIONS=(pass missing-key damaged confined no-space power-cut large)
+SECTIONS=(pass missing-key damaged confined no-space runtime-down power-cut large)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/../../sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -138,6 +139,15 @@ test_no-space() {
   check_output 'skipped on n1.*disk space is short'
   check "that is no result" "$(result)" "$before"
   check_no_trace "$since"
+}
+
+test_runtime-down() {
+  hold_drill
+  node exec n1 systemctl stop containerd
+  check_fails "the drill has ended" muster operation wait "$(last_operation restore-drill)" --timeout 3m
+  node exec n1 systemctl start containerd
+  check_eventually 120 "the copy has left nothing" "" leftovers
+  wait_until_healthy 240
 }
 
 test_power-cut() {

@@ -108,7 +108,7 @@ test_recover() {
 }
 
 test_isolation() {
-  local server token
+  local server token watches=()
   node exec n1 cat /etc/kubernetes/admin.conf >"$DESK/live.kubeconfig"
   kubectl create configmap after-snapshot
   open_snapshot "$SNAPSHOT"
@@ -121,6 +121,10 @@ test_isolation() {
   check_fails "a patch is refused" in_copy label namespace shop team=other --overwrite
   check_output 'read-only'
   check "the copy is unchanged" "$(in_copy -n shop get secret password -o 'jsonpath={.data.word}' | base64 -d)" written-before
+  for _ in {1..8}; do in_copy get namespaces --watch --request-timeout 15s >/dev/null 2>>"$WORK/watches" & watches+=($!); done
+  check_eventually 14 "a watch beyond the limit is refused" yes sh -c "grep -q 'only a few watches' $WORK/watches && echo yes"
+  check_succeeds "a list does not wait for the watches" in_copy get namespaces --request-timeout 3s
+  wait "${watches[@]}" || true
   check "the kubeconfig is private" "$(stat -c %a "$DESK/snapshot.kubeconfig")" 600
   server=$(in_copy config view -o 'jsonpath={.clusters[0].cluster.server}')
   token=$(in_copy config view --raw -o 'jsonpath={.users[0].user.token}')

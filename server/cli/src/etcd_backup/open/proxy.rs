@@ -35,6 +35,8 @@ use crate::exit::{Exit, Failure};
 
 /// The number of requests that are forwarded at once. The copy's other places are for those that keep it open.
 const FORWARDED_MAX: usize = READS_MAX - 2;
+/// The number of those places that no watch may take, because a watch keeps its place.
+const RESERVED_FROM_WATCHES: usize = 2;
 /// The number of TLS handshakes in progress, and the time for each.
 const HANDSHAKES_MAX: usize = 64;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -136,6 +138,10 @@ impl Shared {
     async fn get(&self, path: String, accept: String) -> Result<Response, Failure> {
         let closed = || Failure::new(Exit::Failed, "the snapshot is no longer open");
         let place = self.places.clone().acquire_owned().await.map_err(|_| closed())?;
+        if is_watch(&path) && self.places.available_permits() < RESERVED_FROM_WATCHES {
+            let message = "an open snapshot never changes, and serves only a few watches: list the objects instead";
+            return Ok(refusal(StatusCode::TOO_MANY_REQUESTS, "TooManyRequests", message));
+        }
         let (reply, replied) = oneshot::channel();
         self.gets.send(Get { path, accept, reply }).await.map_err(|_| closed())?;
         let mut parts = replied.await.map_err(|_| closed())??;
@@ -143,6 +149,12 @@ impl Shared {
         let (status, content_type) = checked_head(&head)?;
         Ok((status, [(CONTENT_TYPE, content_type)], body(parts, place)).into_response())
     }
+}
+
+/// Checks whether the query in `path` asks for a watch.
+fn is_watch(path: &str) -> bool {
+    let mut parameters = path.split_once('?').into_iter().flat_map(|(_, query)| query.split('&'));
+    parameters.any(|it| matches!(it, "watch=1" | "watch=true"))
 }
 
 /// Returns the status code and content type of a response, unless it would redirect or switch protocols.

@@ -11,8 +11,10 @@ use muster_state::{
     record::Cluster,
 };
 
-use super::{kubernetes::preflight::inspect_pods, rollout_plan::blocked_drains};
-use crate::context::Server;
+use crate::{
+    context::Server,
+    maintenance::{kubernetes::preflight::inspect_pods, rollout_plan::blocked_drains},
+};
 
 /// Inspects the cluster of `operation`, which `command` would start, and adds the Pods that would block
 /// its drains to its waits.
