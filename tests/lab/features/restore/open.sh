@@ -36,7 +36,7 @@ follow_guide() { # HEADING
 # Starts the guide's command, and waits for its kubeconfig. $DESK/status gets its exit code.
 open_snapshot() { # NUMBER
   local command start=$SECONDS
-  command=$(commands_in $GUIDE "Open a snapshot" | sed "s/ prod / lab /; s/ 41$/ $1/")
+  command=$(commands_in $GUIDE "Open a snapshot" | sed "s/ prod / lab /; s/ 1$/ $1/")
   rm -f "$DESK/status"
   : >"$DESK/open.log"
   # shellcheck disable=SC2016 # for the machine's shell
