@@ -75,9 +75,17 @@ async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) ->
     }
     let mut table = Table::new(["AT", "BY", "ACTION", "WHAT"]);
     for AuditRecord { at_ms, by, action, what, .. } in items {
-        table.row([format_timestamp(Some(&timestamp(at_ms))), by, action, what]);
+        table.row([format_timestamp(Some(&timestamp(at_ms))), short_actor(&by), action, what]);
     }
     console.table(&table)
+}
+
+/// Returns the actor of a record without the fleet's ID and without a machine's key, such as `user ann`.
+fn short_actor(actor: &str) -> String {
+    match actor.strip_prefix("spiffe://").and_then(|id| id.split_once('/')) {
+        Some((_fleet, path)) => path.replacen('/', " ", 1),
+        None => actor.split(" with key ").next().unwrap_or(actor).to_owned(),
+    }
 }
 
 async fn export(session: &Session, console: &mut Console) -> Result<(), Failure> {

@@ -234,8 +234,12 @@ async fn dashboard_shows_the_current_health_conditions_of_a_cluster() -> Result<
 
     plane.set_fault("DnsDown")?;
     wait_for_text_in(&browser, "#condition-DNSReady", &["DNS is not ready."]).await?;
-    wait_for_text(&browser, SHORT_TIMEOUT, &["1 problem: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"])
-        .await?;
+    wait_for_text(
+        &browser,
+        SHORT_TIMEOUT,
+        &["1 problem: the DNS of prod has no ready endpoints", "k8s-app in (kube-dns,coredns)"],
+    )
+    .await?;
     check_accessibility(&browser, "cluster").await?;
     browser.save_screenshot("cluster.png").await?;
     plane.set_fault("")?;

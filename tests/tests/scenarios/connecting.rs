@@ -50,7 +50,7 @@ mod regression_tests {
         set -ex
         ip link set lo up; ip address add 2001:db8::5/64 dev lo nodad; ip address del 127.0.0.1/8 dev lo
         printf '[server]\ndata_dir = "%s/data"\nlisten = "::"\nadvertise = "2001:db8::5"\n[boot]\nfiles = "%s"\n' $PWD $PWD/boot >server.toml
-        $MUSTER serve --config server.toml 2>server.log &
+        $MUSTER server run --config server.toml 2>server.log &
         page() { exec 3<>/dev/tcp/2001:db8::5/9080 && printf 'GET %s HTTP/1.0\r\n\r\n' "$1" >&3 && cat <&3; }
         until (page /readyz) | grep -q ' 200 ' && (page /boot/) | grep -q cpio && $MUSTER get nodes; do sleep 0.2; done
         $MUSTER cluster create six --endpoint '[2001:db8::a]:6443' --kubernetes v1.34.3 \

@@ -343,8 +343,8 @@ async fn audit_list_prints_a_table_and_audit_export_prints_the_log_unchanged() {
     let listed = run("fleet audit list", world()).await;
     assert_eq!(
         listed.out,
-        "AT                     BY                    ACTION        WHAT\n\
-         2026-11-22T00:00:00Z   spiffe://f/user/ann   ApproveNode   node n7\n"
+        "AT                     BY         ACTION        WHAT\n\
+         2026-11-22T00:00:00Z   user ann   ApproveNode   node n7\n"
     );
     let exported = run("fleet audit export", world()).await;
     assert_eq!(exported.out, format!("{record}\n{{\"signed\":1}}\n"));
