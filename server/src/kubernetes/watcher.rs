@@ -39,6 +39,7 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// resourceVersion.
 pub(super) struct Watcher<K> {
     events: BoxStream<'static, watcher::Result<Event<K>>>,
+    guard: Arc<Mutex<Guard>>,
     is_watching: Arc<AtomicBool>,
     listed: usize,
 }
@@ -58,12 +59,13 @@ where
             bytes: 0,
         };
         let guard = Arc::new(Mutex::new(guard));
+        let service_guard = Arc::clone(&guard);
         let service = service_fn(move |request| {
-            let guard = Arc::clone(&guard);
+            let guard = Arc::clone(&service_guard);
             async move { guard.lock().await.send(request).await }
         });
         let events = watcher::watcher(Api::all(Client::new(service, "")), Config::default().page_size(PAGE));
-        Self { events: events.boxed(), is_watching, listed: 0 }
+        Self { events: events.boxed(), guard, is_watching, listed: 0 }
     }
 
     /// Returns a flag that is true while a watch is open and delivering changes.
@@ -72,6 +74,8 @@ where
     }
 
     /// Returns the next event, relisting if the watch has expired. This method is cancel safe.
+    ///
+    /// The caller backs off after an error, so an error resets the watcher's own backoff.
     pub(crate) async fn next(&mut self) -> Result<Event<K>, LinkError> {
         loop {
             let error = match self.events.next().await {
@@ -93,6 +97,10 @@ where
             };
             self.is_watching.store(false, Ordering::Relaxed);
             if error != LinkError::Expired {
+                // Only a request holds the lock, and the last one has ended.
+                if let Ok(mut guard) = self.guard.try_lock() {
+                    guard.backoff = Backoff::new();
+                }
                 return Err(error);
             }
         }
@@ -163,5 +171,48 @@ impl Guard {
             return Err(too_many_objects(uri.path()));
         }
         Ok(Response::from_parts(head, body.into()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{convert::Infallible, sync::atomic::AtomicUsize};
+
+    use k8s_openapi::api::core::v1::Node;
+    use serde_json::json;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    const FAILED_WATCHES: usize = 8;
+
+    /// Creates a client whose first watches fail. Later ones have expired, as after a restart of the API server.
+    fn restarting_api_server() -> Client {
+        let watches = AtomicUsize::new(0);
+        let service = service_fn(move |request: Request<Body>| {
+            let failure = |code: u16| json!({ "kind": "Status", "status": "Failure", "code": code });
+            let (code, body) = if !request.uri().query().unwrap_or_default().contains("watch=true") {
+                (200, json!({ "metadata": { "resourceVersion": "7" }, "items": [] }))
+            } else if watches.fetch_add(1, Ordering::Relaxed) < FAILED_WATCHES {
+                (503, failure(503))
+            } else {
+                (200, json!({ "type": "ERROR", "object": failure(410) }))
+            };
+            let response = Response::builder().status(code).body(Body::from(format!("{body}\n").into_bytes()));
+            std::future::ready(Ok::<_, Infallible>(response.unwrap()))
+        });
+        Client::new(service, "")
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn watch_recovers_promptly_after_repeated_failures() {
+        let mut watcher = Watcher::<Node>::new(restarting_api_server());
+        watcher.list().await.unwrap();
+        for _ in 0..FAILED_WATCHES {
+            watcher.next().await.unwrap_err();
+        }
+        let recovered = Instant::now();
+        watcher.list().await.unwrap();
+        assert!(recovered.elapsed() < Duration::from_secs(4), "{:?}", recovered.elapsed());
     }
 }
