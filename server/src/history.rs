@@ -75,11 +75,13 @@ impl Files {
     }
 }
 
-/// Checks whether `error` was caused by a full or unwritable disk rather than by corrupt data.
-fn is_disk_error(error: &::sled::Error) -> bool {
+/// Checks whether `error` was caused by a full or unwritable disk, or by a held lock, rather than by corrupt data.
+fn is_transient(error: &::sled::Error) -> bool {
     use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     let ::sled::Error::Io(error) = error else { return false };
-    matches!(error.kind(), PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull)
+    // sled 0.34.7 gives this error no kind of its own. Its threads can hold the lock after the database is dropped.
+    let is_locked = error.to_string().starts_with("could not acquire lock");
+    is_locked || matches!(error.kind(), PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull)
 }
 
 /// Returns the directory that holds the history of `fleet` under `data_directory`.
@@ -94,7 +96,7 @@ impl History {
     #[must_use]
     pub fn open(directory: &Path) -> Self {
         let opened = match Files::open(directory) {
-            Err(error) if !is_disk_error(&error) => {
+            Err(error) if !is_transient(&error) => {
                 let aside = directory.with_extension("damaged");
                 tracing::error!(%error, aside = %aside.display(), "event history is unreadable; moving it aside");
                 let _ = std::fs::remove_dir_all(&aside);
@@ -256,6 +258,13 @@ mod tests {
         events.iter().map(|event| event.sequence).collect()
     }
 
+    fn wait_until_unlocked(history: &History) {
+        let started = std::time::Instant::now();
+        while let Err(error) = history.audit_records(0, 1) {
+            assert!(started.elapsed() < Duration::from_secs(30), "{error}");
+        }
+    }
+
     #[test]
     fn events_survive_restart_and_oldest_are_pruned() {
         let temp_dir = tempfile::tempdir().unwrap();
@@ -263,6 +272,7 @@ mod tests {
         let events: Vec<_> = (1..=200).map(mk_event).collect();
         History::open(&path).append_events(events).unwrap();
         let history = History::open(&path);
+        wait_until_unlocked(&history);
         assert_eq!((history.last(), sequences(&history.read(62, 4))), (200, vec![63, 64, 65, 66]));
         assert_eq!(history.read(199, 9), [mk_event(200)]);
         history.append_events([mk_event(MAX_STORED_EVENTS + 100)]).unwrap();
@@ -290,10 +300,20 @@ mod tests {
         let reading = history.0.as_ref().unwrap().files.lock().take();
         assert!(history.audit_records(0, 1).is_err());
         drop(reading);
-        let started = std::time::Instant::now();
-        while let Err(error) = history.audit_records(0, 1) {
-            assert!(started.elapsed() < Duration::from_secs(30), "{error}");
-        }
+        wait_until_unlocked(&history);
+    }
+
+    #[test]
+    fn locked_history_is_not_mistaken_for_a_damaged_one() {
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("events");
+        let holder = History::open(&path);
+        holder.append_events([mk_event(1)]).unwrap();
+        let history = History::open(&path);
+        assert!(!temp_dir.path().join("events.damaged").exists());
+        drop(holder);
+        wait_until_unlocked(&history);
+        assert_eq!(history.read(0, 9), [mk_event(1)]);
     }
 
     #[test]
