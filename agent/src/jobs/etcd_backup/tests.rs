@@ -95,6 +95,9 @@ impl Etcd {
         for (name, content) in [
             ("pki/ca.crt", ca_pem.clone()),
             ("pki/etcd/ca.crt", ca_pem),
+            // etcd reads its certificate for every connection, so it needs a copy that no test moves.
+            ("etcd-server.crt", leaf.clone()),
+            ("etcd-server.key", key.serialize_pem()),
             ("pki/etcd/healthcheck-client.crt", leaf),
             ("pki/etcd/healthcheck-client.key", key.serialize_pem()),
             ("manifests/etcd.yaml", pod("etcd:9.9.9-0", &["--data-dir=/data0", &listen]).to_string()),
@@ -120,8 +123,7 @@ impl Etcd {
              --initial-advertise-peer-urls=http://127.0.0.1:{peer} --advertise-client-urls=https://127.0.0.1:{tls} \
              --listen-client-urls=https://127.0.0.1:{tls},http://127.0.0.1:{plain} \
              --initial-cluster=m0=http://127.0.0.1:{first},m1=http://127.0.0.1:{second} \
-             --cert-file=etc/kubernetes/pki/etcd/healthcheck-client.crt \
-             --key-file=etc/kubernetes/pki/etcd/healthcheck-client.key"
+             --cert-file=etc/kubernetes/etcd-server.crt --key-file=etc/kubernetes/etcd-server.key"
         );
         let mut etcd = Command::new(crate::lab_program("etcd"));
         etcd.args(arguments.split_whitespace()).current_dir(self.root.path()).stderr(Stdio::null());
