@@ -61,11 +61,15 @@ impl Session {
     }
 
     /// Drops the checks from during a job that has restarted the control plane, and has then seen it ready. They would
-    /// look like a failure after the job.
+    /// look like a failure after the job. Repeats a failed check immediately after any other change, because a
+    /// kubelet of a new minor version also restarts the control plane.
     pub(super) fn on_effect(&mut self, effect: Effect) {
         if matches!(effect, Effect::StaticPods | Effect::EtcdVersion | Effect::ControlPlaneKeys) {
             self.readiness = Readiness::default();
             self.on_readiness(Vec::new());
+        } else if !self.readiness.failed_last.is_empty() {
+            (self.readiness.started, self.readiness.check) = (None, None);
+            self.check_readiness(Instant::now());
         }
     }
 
