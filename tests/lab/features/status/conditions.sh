@@ -260,7 +260,7 @@ EDIT="/^    init:/d; /^    join:/d; /patches:/d
   s|^      role: worker|&\n      taints: [\"muster.example/lab=yes:NoSchedule\"]|" cluster 3 1
 wait_until_healthy 120
 # EtcdDataIntact appears after the first probe of the data.
-check_eventually 60 "all 17 conditions of a healthy cluster are reported" 17 count . conditions
+check_eventually 60 "all 19 conditions of a healthy cluster are reported" 19 count . conditions
 conditions
 
 if [ -n "$QUIET_MINUTES" ]; then run_quiet; else run_sections; fi
