@@ -18,6 +18,7 @@ use muster_state::State;
 use muster_state::record::Event;
 use muster_storage::process::blocking;
 use parking_lot::Mutex;
+use rustix::io::Errno;
 use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
@@ -75,13 +76,17 @@ impl Files {
     }
 }
 
-/// Checks whether `error` was caused by a full or unwritable disk, or by a held lock, rather than by corrupt data.
+/// Checks whether `error` was caused by a lack of resources, an unwritable disk or a held lock, rather than by
+/// corrupt data.
 fn is_transient(error: &::sled::Error) -> bool {
-    use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    use ErrorKind::{OutOfMemory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     let ::sled::Error::Io(error) = error else { return false };
     // sled 0.34.7 gives this error no kind of its own. Its threads can hold the lock after the database is dropped.
     let is_locked = error.to_string().starts_with("could not acquire lock");
-    is_locked || matches!(error.kind(), PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull)
+    let lacks_descriptors = matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE));
+    is_locked
+        || lacks_descriptors
+        || matches!(error.kind(), OutOfMemory | PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull)
 }
 
 /// Returns the directory that holds the history of `fleet` under `data_directory`.
@@ -314,6 +319,13 @@ mod tests {
         drop(holder);
         wait_until_unlocked(&history);
         assert_eq!(history.read(0, 9), [mk_event(1)]);
+    }
+
+    #[test]
+    fn lack_of_descriptors_or_memory_is_not_mistaken_for_damage() {
+        for errno in [Errno::MFILE, Errno::NFILE, Errno::NOMEM] {
+            assert!(is_transient(&::sled::Error::Io(errno.into())), "{errno}");
+        }
     }
 
     #[test]
