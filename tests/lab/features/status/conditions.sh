@@ -65,7 +65,13 @@ restore_static_pods() { # COMPONENT NODE…
 }
 
 break_quorum-lost() { stop_static_pods etcd n2 n3; }
-repair_quorum-lost() { restore_static_pods etcd n2 n3; }
+# Without quorum, kubelet 1.34 retries the deletion of the mirror Pod for 34 s at a time, and starts no Pod meanwhile. That can last
+# for minutes, so the kubelets are restarted, as by Muster's own repair.
+repair_quorum-lost() {
+  local name
+  restore_static_pods etcd n2 n3 || return
+  for name in n2 n3; do node exec "$name" systemctl restart kubelet || return; done
+}
 
 break_etcd-member-down() { stop_static_pods etcd n3; }
 repair_etcd-member-down() { restore_static_pods etcd n3; }
