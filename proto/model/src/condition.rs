@@ -6,6 +6,10 @@ use strum::{Display, EnumString, IntoStaticStr, VariantArray};
 /// Follows a static Pod's name in an agent's explanation of an outage, if its container keeps exiting.
 pub const CRASH_LOOPING: &str = "is crash-looping";
 
+/// The time for which conditions may still report the downtime of a successful restart, in milliseconds. The agent
+/// ends its job as soon as the components are ready, but the leader probes them only every few seconds.
+pub const RESTART_GRACE_MS: u32 = 10_000;
+
 /// The status of a condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display, IntoStaticStr, VariantArray)]
 pub enum ConditionStatus {

@@ -5458,6 +5458,10 @@ pub struct Node {
     /// Whether the node is locked because 2 machines hold its keys. UnlockNode then needs a fingerprint.
     #[prost(bool, tag = "171")]
     pub keys_contested: bool,
+    /// The end time of the last job that may have restarted the node or one of its components. Absent
+    /// if there is no recent one, or if it did not succeed.
+    #[prost(message, optional, tag = "172")]
+    pub restarted: ::core::option::Option<crate::Timestamp>,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {

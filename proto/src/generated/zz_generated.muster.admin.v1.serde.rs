@@ -18643,6 +18643,9 @@ impl serde::Serialize for Node {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -18822,6 +18825,9 @@ impl serde::Serialize for Node {
         if true {
             struct_ser.serialize_field("keysContested", &self.keys_contested)?;
         }
+        if let Some(v) = self.restarted.as_ref() {
+            struct_ser.serialize_field("restarted", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -18916,6 +18922,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             "secretsWithheld",
             "keys_contested",
             "keysContested",
+            "restarted",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -18976,6 +18983,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             HasBmc,
             SecretsWithheld,
             KeysContested,
+            Restarted,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -19053,6 +19061,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "hasBmc" | "has_bmc" => Ok(GeneratedField::HasBmc),
                             "secretsWithheld" | "secrets_withheld" => Ok(GeneratedField::SecretsWithheld),
                             "keysContested" | "keys_contested" => Ok(GeneratedField::KeysContested),
+                            "restarted" => Ok(GeneratedField::Restarted),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -19128,6 +19137,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut has_bmc__ = None;
                 let mut secrets_withheld__ = None;
                 let mut keys_contested__ = None;
+                let mut restarted__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -19474,6 +19484,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             keys_contested__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Restarted => {
+                            if restarted__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("restarted"));
+                            }
+                            restarted__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Node {
@@ -19533,6 +19549,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                     has_bmc: has_bmc__.unwrap_or_default(),
                     secrets_withheld: secrets_withheld__.unwrap_or_default(),
                     keys_contested: keys_contested__.unwrap_or_default(),
+                    restarted: restarted__,
                 })
             }
         }

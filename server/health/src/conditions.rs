@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_model::Role;
-use muster_model::condition::{ClusterCondition as Type, NodeCondition};
+use muster_model::condition::{ClusterCondition as Type, NodeCondition, RESTART_GRACE_MS};
 use muster_proto::admin::v1::{
     Cluster, Condition, Node, condition::Status, control_plane_certificates::Renewal, node::HealthProblem,
     node_maintenance::Step,
@@ -294,9 +294,19 @@ impl Subject<'_> {
         }
     }
 
+    /// Returns whether Muster's work on this control plane node explains its conditions. They lag behind a restart, so
+    /// the node still counts for a moment afterwards, unless the next one is already being restarted.
+    fn is_restarting(&self, node: &Node) -> bool {
+        let is_recent = |ended| self.known.since(Some(ended)) < i64::from(RESTART_GRACE_MS / 1000);
+        self.is_at_work(node)
+            || (node.connected
+                && node.restarted.as_ref().is_some_and(is_recent)
+                && !self.planes.iter().any(|plane| self.is_at_work(plane)))
+    }
+
     /// Returns whether Muster is joining, rebooting or updating this control plane node, or
     /// renewing its certificates.
-    fn is_restarting(&self, node: &Node) -> bool {
+    fn is_at_work(&self, node: &Node) -> bool {
         let mut renewals = self.cluster.control_plane_certificates.iter();
         renewals.any(|plane| plane.node == node.id && plane.renewal() == Renewal::Running)
             || maintenance::is_rebooting(self.known, node)

@@ -94,6 +94,7 @@ fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
         locked: node.locked.is_some(),
         secrets_withheld: withheld.map(|why| why.to_string()).unwrap_or_default(),
         keys_contested: node.is_contested(),
+        restarted: node.restarted_ms().and_then(timestamp),
         attempt: node.attempt,
         steps: node.steps.iter().map(|one| step(state, node, one)).collect(),
         failure: node.failure.as_ref().map(failure),

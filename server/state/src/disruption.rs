@@ -15,6 +15,7 @@ mod objects;
 
 use std::fmt;
 
+use muster_model::condition::RESTART_GRACE_MS;
 use strum::{Display, VariantArray};
 
 pub use budget::{Availability, PoolUsage, Readiness};
@@ -22,7 +23,7 @@ pub use budget::{Availability, PoolUsage, Readiness};
 use crate::{
     ClusterId, NodeId, PauseReason, Refusal, State,
     message::{Message, ToMessage, msg},
-    record::{Cluster, JobKind, Node, RemovalStage},
+    record::{Cluster, JobKind, JobState, Node, RemovalStage},
 };
 
 /// An action that can affect a cluster's workloads, API or data.
@@ -150,6 +151,13 @@ impl Node {
         self.maintenance.cycle.iter().any(|cycle| cycle.is_at_work())
             || self.open_jobs().any(|job| Disruption::of(job.kind).is_some())
     }
+
+    /// Returns when the last disruptive job ended, in Unix milliseconds, or `None` if it did not succeed.
+    pub fn restarted_ms(&self) -> Option<u64> {
+        let ended = self.jobs.iter().filter(|job| !job.is_open() && Disruption::of(job.kind).is_some());
+        let last = ended.max_by_key(|job| job.finished_ms)?;
+        (last.state == JobState::Done).then_some(last.finished_ms)
+    }
 }
 
 impl Rule {
@@ -272,8 +280,12 @@ impl State {
     /// Checks whether Muster's own work explains an outage on the `named` control planes of a cluster, or of its API
     /// if none is named. The event of such an outage is no warning.
     pub(crate) fn is_outage_planned(&self, cluster: &ClusterId, named: &[String]) -> bool {
-        let restarted = self.control_planes(cluster).filter(|node| node.is_restarted_by_muster());
-        let restarted = Vec::from_iter(restarted.map(Node::label));
+        let is_recent = |ended_ms| self.now_ms.saturating_sub(ended_ms) < u64::from(RESTART_GRACE_MS);
+        let planes = || self.control_planes(cluster);
+        let mut restarted = Vec::from_iter(planes().filter(|node| node.is_restarted_by_muster()).map(Node::label));
+        if restarted.is_empty() {
+            restarted.extend(planes().filter(|node| node.restarted_ms().is_some_and(is_recent)).map(Node::label));
+        }
         !restarted.is_empty() && named.iter().all(|name| restarted.contains(name))
     }
 

@@ -1,14 +1,16 @@
 //! Tests of control plane certificate renewal and the lock that serializes it.
 
 use muster_model::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS};
+use muster_model::condition::{ClusterCondition::ApiServersReady, ConditionStatus::False, RESTART_GRACE_MS};
 use muster_state::{
-    Blocker, JobId, NodeId, Refusal,
+    Blocker, JobId, NodeId, Reason, Refusal,
     command::{
         GrantLock, JobOutcome, RecordDisconnection, RecordHello, ReleaseLock, RenewCertificates, Report, SubmitJob,
     },
     record::{Attachment, JobKind, JobState, LockKind, StreamEnd},
 };
 
+use crate::conditions::observed;
 use crate::world::driver::{done, failed};
 use crate::world::{self, DAY_MS, START_MS, World, coded};
 
@@ -99,6 +101,25 @@ fn certificate_renewal_is_postponed_while_another_control_plane_is_down() {
     assert!(hindrance(&world, &one).is_some());
     report_certificates(&mut world, &two, 0, &["kube-apiserver"]);
     world.done(renew(&two));
+}
+
+#[test]
+fn outage_that_is_recorded_just_after_a_successful_restart_is_no_warning() {
+    let grace_ms = u64::from(RESTART_GRACE_MS);
+    for (outcome, delay_ms, named, is_warning) in [
+        (done(None), grace_ms - 1, "cp1", false),
+        (done(None), grace_ms, "cp1", true),
+        (done(None), 0, "cp2", true),
+        (failed("no restart"), 0, "cp1", true),
+    ] {
+        let (mut world, [one, ..]) = (formed(), planes());
+        let number = world.done(renew(&one));
+        end(&mut world, number, outcome);
+        world.now_ms += delay_ms;
+        world.done(observed(ApiServersReady, False, "NotReady", &[named]));
+        let event = world.state.events.iter().rfind(|event| event.reason == Reason::ConditionChanged).unwrap();
+        assert_eq!(event.warning, is_warning, "{named} after {delay_ms} ms");
+    }
 }
 
 #[test]

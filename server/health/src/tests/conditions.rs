@@ -314,6 +314,19 @@ fn failure_caused_by_ongoing_maintenance_does_not_need_attention() {
 }
 
 #[test]
+fn conditions_may_lag_behind_a_successful_restart_only_briefly_and_only_on_that_node() {
+    let restarted = |seconds, failing: &[&str]| {
+        let mut fleet = mk_fleet(3, &[failed("APIServersReady", "NotReady", failing)]);
+        fleet.nodes[0].restarted = ago(seconds);
+        fleet
+    };
+    assert_eq!(restarted(9, &["w0"]).only().severity(), Severity::Notice);
+    assert_eq!(restarted(10, &["w0"]).only().severity(), Severity::Broken);
+    assert_eq!(restarted(0, &["w1"]).only().severity(), Severity::Broken);
+    assert_eq!(restarted(0, &["w0", "w1"]).at_step(1, Step::Working).only().severity(), Severity::Broken);
+}
+
+#[test]
 fn dns_failure_is_tolerated_for_a_limited_time_while_dns_starts_or_a_node_is_drained() {
     let starting = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "Starting", &[]) };
     assert_eq!(
