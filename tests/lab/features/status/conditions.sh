@@ -65,12 +65,12 @@ restore_static_pods() { # COMPONENT NODE…
 }
 
 break_quorum-lost() { stop_static_pods etcd n2 n3; }
-# Without quorum, kubelet 1.34 retries the deletion of the mirror Pod for 34 s at a time, and starts no Pod meanwhile. That can last
-# for minutes, so the kubelets are restarted, as by Muster's own repair.
+# While its API server holds requests for lack of quorum, kubelet 1.34 starts no Pod for minutes: a running one retries the deletion of
+# the mirror Pod, and a restarted one waits twice for its Node. So the API server is stopped, as when Muster restarts etcd.
 repair_quorum-lost() {
   local name
   restore_static_pods etcd n2 n3 || return
-  for name in n2 n3; do node exec "$name" systemctl restart kubelet || return; done
+  for name in n2 n3; do node exec "$name" sh -c 'systemctl stop kubelet; pkill -KILL -x kube-apiserver; systemctl start kubelet' || return; done
 }
 
 break_etcd-member-down() { stop_static_pods etcd n3; }
