@@ -83,7 +83,9 @@ fn state_modules_call_no_method_of_a_higher_layer() {
     assert!(of_state.contains("job_blocker") && lowest["job_blocker"] == Layer::Policy, "the rule is blind");
     let mut offenders = Vec::new();
     for (module, code) in modules.iter().filter(|(module, _)| !INDEXING.contains(&module.as_str())) {
-        let calls = captured(r"(?:\.|\b(?:Self|State|Cluster|Node|Operation)::)(\w+)[()]", code);
+        // A path can name a method without calling it. After a dot, a name without arguments is a field.
+        let mut calls = captured(r"\b(?:Self|State|Cluster|Node|Operation)::(\w+)[()]", code);
+        calls.extend(captured(r"\.(\w+)\(", code));
         let wrong = calls.intersection(&of_state).filter(|name| lowest[*name] > layer(module));
         offenders.extend(wrong.map(|name| format!("{module} must not call {name}")));
     }
