@@ -24,6 +24,16 @@ TEST_SETTINGS = [
     "AGENTS", "FUZZ_TARGET", "LAB_DIR", "LEADERS_KILLED", "MANUAL_PAGES", "MUSTER_BLESS", "OFFICIAL", "OPERATION_PAIRS", "PROPTEST_RNG_SEED", "SCENARIO_SEED",
     "SIMULATION_DUPLICATES", "TEST_SEED", "THOUSAND", "UPDATE_GOLDEN",
 ]
+# What a lab prints between a command that has failed and the state of its machines.
+LAB_ENDED = "the test ended at:"
+
+
+def failure_excerpt(lines):
+    """Returns the end of a log, followed by the lines that show why it failed. CI keeps only the end of the output."""
+    ended = next((number for number, line in enumerate(lines) if line.startswith(LAB_ENDED)), None)
+    last_command = [] if ended is None else lines[max(0, ended - 15):ended + 1]
+    causes = [line for line in lines if "FAILED" in line and line not in last_command] + last_command
+    return lines[-120:] + (["", "why it failed:", *causes] if causes else [])
 
 
 def prepare(shards):
@@ -183,9 +193,7 @@ class Run:
         print(f"FAILED: {self.failures[-1]}")
 
     def report_failure(self, job, problem):
-        lines = job.log.read_text(errors="replace").splitlines()
-        # CI keeps only this output.
-        excerpt = [line for line in lines[:-120] if "FAILED" in line] + lines[-120:]
+        excerpt = failure_excerpt(job.log.read_text(errors="replace").splitlines())
         print(*(f"  | {line[:400]}" for line in excerpt), sep="\n")
         if job.seed is not None:
             records.keep_failed_seed(job.seed, job.entry)

@@ -116,6 +116,12 @@ class SmallRepository(unittest.TestCase):
         self.run_tests("--changed")
         self.assertEqual(self.ran(), ["one", "two"])
 
+    def test_output_of_a_failure_ends_with_its_cause(self):
+        self.write("target/three", "echo FAILED: a check; seq 200; echo error: refused; echo the test ended at: approve; seq 200; exit 1")
+        end = "\n".join(self.run_tests("second", status=1).splitlines()[-25:])
+        for cause in ["FAILED: a check", "error: refused", "the test ended at: approve"]:
+            self.assertIn(cause, end)
+
     def test_pass_does_not_count_if_an_input_changed_during_the_run(self):
         self.write("target/three", "echo changed >second.txt")
         self.run_tests("--changed")
