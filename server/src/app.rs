@@ -126,7 +126,7 @@ pub async fn serve(
     let (own, mut server) = load_identity(&config, &group, id, unlocked, sessions, &shutdown).await?;
     server.sign_in = sign_in;
     stage.set_identity(own.cell());
-    boot.open(&server, &config.boot, &config.server.data_dir.join("boot"));
+    boot.open(&server, &config.boot);
     let running =
         Running { config, id, group, server, own, stage, stop_reason: StopReason::default(), tasks, work, shutdown };
     let machines = listeners::Machines { enrolment, nodes };
@@ -139,6 +139,17 @@ pub async fn serve(
     };
     running.stop().await;
     outcome
+}
+
+/// Loads and verifies the network boot files. Startup waits for this, because clients would report files
+/// that are still loading as missing. After an I/O error, the server runs without them.
+async fn load_releases(config: &Config) -> anyhow::Result<Releases> {
+    let (package_dir, store_dir) = (config.boot.files.clone(), config.server.data_dir.join("boot"));
+    let loaded = tokio::task::spawn_blocking(move || Releases::open(&package_dir, &store_dir)).await?;
+    Ok(loaded.unwrap_or_else(|error| {
+        tracing::error!("failed to load this server's network boot files: {error:#}");
+        Releases::default()
+    }))
 }
 
 /// Loads this server's identity and fleet membership from disk, without contacting other servers.
@@ -177,7 +188,7 @@ async fn load_identity(
         sessions,
         peers: group.client.clone(),
         url_settings: Arc::new(url_settings(config)),
-        releases: Releases::default(),
+        releases: load_releases(config).await?,
         simulator: &crate::simulator::Clusters,
         snapshots: Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib),
         artifacts: crate::artifacts::Store::new(&config.server.data_dir, config.snapshots.min_free_mib),

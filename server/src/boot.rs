@@ -36,31 +36,20 @@ use script::{Script, ScriptQuery};
 /// downloads need at most 128 MiB.
 pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 
-/// The HTTP endpoints for network boot. They return errors until [`BootPages::open`] is called.
+/// The HTTP endpoints for network boot. They respond with status 503 until [`BootPages::open`] is called.
 #[derive(Clone, Default)]
-pub struct BootPages(Arc<OnceLock<Server>>, Arc<OnceLock<Boot>>);
+pub struct BootPages(Arc<OnceLock<Arc<Site>>>);
+
+/// What the endpoints serve.
+struct Site {
+    server: Server,
+    settings: Boot,
+}
 
 impl BootPages {
-    /// Enables the network boot endpoints. Boot files are served only after they have been
-    /// verified.
-    ///
-    /// `settings` names the directory with the current Muster release's files. `store_dir` holds
-    /// the files of earlier releases.
-    pub fn open(&self, server: &Server, settings: &Boot, store_dir: &std::path::Path) {
-        // Only the first call has an effect.
-        let _ = self.1.set(settings.clone());
-        let _ = self.0.set(server.clone());
-        let (releases, package_dir, store_dir) =
-            (server.releases.clone(), settings.files.clone(), store_dir.to_owned());
-        tokio::task::spawn_blocking(move || {
-            if let Err(error) = releases.open(&package_dir, &store_dir) {
-                tracing::error!("failed to load this server's network boot files: {error:#}");
-            }
-        });
-    }
-
-    fn releases(&self) -> &[Release] {
-        self.0.get().map(|server| server.releases.all()).unwrap_or_default()
+    /// Enables the network boot endpoints. Only the first call has an effect.
+    pub fn open(&self, server: &Server, settings: &Boot) {
+        let _ = self.0.set(Arc::new(Site { server: server.clone(), settings: settings.clone() }));
     }
 
     /// Returns the router for the paths under `/boot/`.
@@ -74,8 +63,7 @@ impl BootPages {
             .route("/boot/ipxe/{profile}", get(ipxe))
             .route("/boot/images/{image}/{architecture}/{file}", get(images::file))
             .route("/boot/{release}/{file}", get(file))
-            .route_layer(from_fn_with_state(self.clone(), voters_only))
-            .with_state(self)
+            .route_layer(from_fn_with_state(self, started_voters_only))
     }
 }
 
@@ -84,24 +72,28 @@ fn error_response(status: StatusCode, why: &str) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], format!("{why}\n")).into_response()
 }
 
-/// Refuses requests for boot files if this server is a learner. Machines run these files as root,
-/// so only voters are trusted to serve them.
-async fn voters_only(State(pages): State<BootPages>, request: Request, next: Next) -> Response {
-    if pages.0.get().is_some_and(|server| !server.identity.peer().votes) {
+/// Passes the [`Site`] to the handlers, unless this server is still starting or is a learner. Machines
+/// run the boot files as root, so only voters are trusted to serve them.
+async fn started_voters_only(State(pages): State<BootPages>, mut request: Request, next: Next) -> Response {
+    let Some(site) = pages.0.get() else {
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, "this server is not ready yet; try another server");
+    };
+    if !site.server.identity.peer().votes {
         return error_response(
             StatusCode::SERVICE_UNAVAILABLE,
             "this server is a learner: machines boot from voters only",
         );
     }
+    request.extensions_mut().insert(Arc::clone(site));
     next.run(request).await
 }
 
-async fn list(State(pages): State<BootPages>) -> Response {
+async fn list(Extension(site): Extension<Arc<Site>>) -> Response {
     let line = |release: &Release| {
         let files = release.files.iter().map(|file| format!("{}  /boot/{}/{}\n", file.sha256, release.name, file.name));
         files.collect::<String>()
     };
-    let lines: String = pages.releases().iter().map(line).collect();
+    let lines: String = site.server.releases.all().iter().map(line).collect();
     if lines.is_empty() {
         return error_response(StatusCode::NOT_FOUND, NO_FILES);
     }
@@ -114,20 +106,18 @@ const NO_FILES: &str = "this server has no network boot files: install them from
      [boot] in server.toml sets their directory";
 
 async fn ipxe(
-    State(pages): State<BootPages>,
+    Extension(site): Extension<Arc<Site>>,
     name: Option<Path<String>>,
     Query(pairs): Query<Vec<(String, String)>>,
     headers: HeaderMap,
 ) -> Response {
-    let Some(server) = pages.0.get() else {
-        return error_response(StatusCode::SERVICE_UNAVAILABLE, "this server is not ready yet; try another server");
-    };
-    if pages.releases().is_empty() {
+    let Site { server, settings } = &*site;
+    if server.releases.all().is_empty() {
         return error_response(StatusCode::NOT_FOUND, NO_FILES);
     }
     let query: ScriptQuery = pairs.into_iter().collect();
     let script = Script { enrolment: server.urls().enrolment, boot: server.boot_urls(), pin: server.root_pin() };
-    let answer = match images::profile(server, pages.1.get_or_init(Boot::default), name.as_ref().map(|name| name.as_str())) {
+    let answer = match images::profile(server, settings, name.as_ref().map(|name| name.as_str())) {
         Some(profile) => script.answer(&profile, &query).map_err(|why| (StatusCode::BAD_REQUEST, why)),
         None => Err((
             StatusCode::NOT_FOUND,
@@ -147,23 +137,21 @@ async fn ipxe(
 }
 
 /// Tells the boot script whether the machine with the query's `mac` and `uuid` boots from its disk.
-async fn installed(State(pages): State<BootPages>, Query(query): Query<BTreeMap<String, String>>) -> Response {
-    let Some(server) = pages.0.get() else {
-        return error_response(StatusCode::SERVICE_UNAVAILABLE, "this server is not ready yet; try another server");
-    };
+async fn installed(Extension(site): Extension<Arc<Site>>, Query(query): Query<BTreeMap<String, String>>) -> Response {
     let [mac, uuid] = ["mac", "uuid"].map(|name| query.get(name).map(String::as_str).unwrap_or_default());
-    let is_installed = server.store.read(|state| state.boots_from_disk(&mac.replace('-', ":"), uuid));
+    let is_installed = site.server.store.read(|state| state.boots_from_disk(&mac.replace('-', ":"), uuid));
     ([(header::CACHE_CONTROL, "no-store")], script::installed_script(is_installed)).into_response()
 }
 
 async fn file(
-    State(pages): State<BootPages>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(download): Extension<Download>,
     Path((release, file)): Path<(String, String)>,
     request: Request,
 ) -> Response {
-    let Some((server, found)) = pages.0.get().and_then(|server| Some((server, server.releases.find(&release)?))) else {
-        let known: Vec<&str> = pages.releases().iter().map(|release| release.name.as_str()).collect();
+    let server = &site.server;
+    let Some(found) = server.releases.find(&release) else {
+        let known: Vec<&str> = server.releases.all().iter().map(|release| release.name.as_str()).collect();
         let why = if known.is_empty() {
             NO_FILES.to_owned()
         } else {

@@ -7,7 +7,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use anyhow::{Context as _, bail};
@@ -21,10 +21,9 @@ const UNFINISHED: &str = "unfinished";
 /// Number of releases kept: the current and the previous one.
 const RETAINED_MAX: usize = 2;
 
-/// The releases that this server serves for network boot. Cheap to clone. Empty until
-/// [`Releases::open`] is called.
+/// The releases that this server serves for network boot. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Releases(Arc<OnceLock<Vec<Release>>>);
+pub struct Releases(Arc<[Release]>);
 
 /// The network boot files of one release.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,19 +52,17 @@ impl Releases {
     ///
     /// # Errors
     /// Returns any I/O error from `store_dir`. A corrupt release is logged and skipped.
-    pub fn open(&self, package_dir: &Path, store_dir: &Path) -> anyhow::Result<()> {
+    pub fn open(package_dir: &Path, store_dir: &Path) -> anyhow::Result<Self> {
         let releases = sync_releases(package_dir, store_dir)?;
         if let Some(current) = releases.first() {
             tracing::info!(release = %current.name, files = current.files.len(), "serving network boot files");
         }
-        // Only the first call has an effect.
-        let _ = self.0.set(releases);
-        Ok(())
+        Ok(Self(releases.into()))
     }
 
     /// Returns all releases, the current one first.
     pub fn all(&self) -> &[Release] {
-        self.0.get().map(Vec::as_slice).unwrap_or_default()
+        &self.0
     }
 
     /// Returns the release called `name`. The name `current` selects the current release.
@@ -203,9 +200,7 @@ mod tests {
     }
 
     fn open(package: &Path, store_dir: &Path) -> Releases {
-        let releases = Releases::default();
-        releases.open(package, store_dir).unwrap();
-        releases
+        Releases::open(package, store_dir).unwrap()
     }
 
     fn agents(releases: &Releases) -> Vec<String> {

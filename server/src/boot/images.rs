@@ -1,13 +1,14 @@
 //! Serves the kernel and initramfs of uploaded OS images, and boots them by name.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use axum::extract::{Extension, Path, Request, State};
+use axum::extract::{Extension, Path, Request};
 use axum::response::Response;
 use http::StatusCode;
 use muster_model::artifact::{ArtifactKind, INITRAMFS, KERNEL};
 
-use super::{BootPages, error_response, normalize_arch, serve_file};
+use super::{Site, error_response, normalize_arch, serve_file};
 use crate::artifacts;
 use crate::config::{Boot, BootProfile};
 use crate::context::Server;
@@ -39,18 +40,16 @@ pub(super) fn profile(server: &Server, settings: &Boot, name: Option<&str>) -> O
 
 /// Serves the kernel or the initramfs of an OS image. The disk image is only for approved nodes.
 pub(super) async fn file(
-    State(pages): State<BootPages>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(download): Extension<Download>,
     Path((image, architecture, name)): Path<(String, String, String)>,
     request: Request,
 ) -> Response {
-    let found = pages.0.get().filter(|_| [KERNEL, INITRAMFS].contains(&name.as_str())).and_then(|server| {
-        let file = server.store.read(|state| {
-            state.artifact(ArtifactKind::OsImage, &image, &normalize_arch(&architecture))?.file(&name).cloned()
-        });
-        Some((server, file?))
+    let server = &site.server;
+    let found = server.store.read(|state| {
+        state.artifact(ArtifactKind::OsImage, &image, &normalize_arch(&architecture))?.file(&name).cloned()
     });
-    let Some((server, file)) = found else {
+    let Some(file) = found.filter(|_| [KERNEL, INITRAMFS].contains(&name.as_str())) else {
         let why = "no OS image has this kernel or initramfs; `muster get os-images` shows names and architectures";
         return error_response(StatusCode::NOT_FOUND, why);
     };

@@ -9,6 +9,7 @@ use crate::context::{
     testing::TestServer,
     urls::{BootLocation, UrlSettings, Urls},
 };
+use crate::releases::Releases;
 
 const AGENT: &[u8] = b"an agent";
 
@@ -37,15 +38,25 @@ fn mk_package() -> tempfile::TempDir {
     directory
 }
 
+/// Opens the endpoints of `server` with the files of `package`.
+fn mk_pages(server: &Server, settings: &Boot, package: &std::path::Path, store_dir: &std::path::Path) -> BootPages {
+    let (pages, releases) = (BootPages::default(), Releases::open(package, &store_dir.join("boot")).unwrap());
+    pages.open(&Server { releases, ..server.clone() }, settings);
+    pages
+}
+
+#[tokio::test]
+async fn starting_server_does_not_report_files_as_missing() {
+    for path in ["", "/ipxe", "/installed", "/current/x86_64.cpio.gz", "/images/debian/x86_64/vmlinuz"] {
+        assert_eq!(get(&BootPages::default(), &format!("/boot{path}")).await.0, 503, "{path}");
+    }
+}
+
 #[tokio::test]
 async fn boot_endpoints_serve_the_ipxe_script_and_the_agent_files() {
     let (fleet, package, store_dir) =
         (TestServer::start(mk_url_settings()).await, mk_package(), tempfile::tempdir().unwrap());
-    let pages = BootPages::default();
-    assert_eq!(get(&pages, "/boot/ipxe").await.0, 503);
-    assert_eq!(get(&pages, "/boot/current/x86_64.cpio.gz").await.0, 404);
-    fleet.server.releases.open(package.path(), &store_dir.path().join("boot")).unwrap();
-    let _ = pages.0.set(fleet.server.clone());
+    let pages = mk_pages(&fleet.server, &Boot::default(), package.path(), store_dir.path());
 
     for file in ["x86_64.cpio.gz", "i386.cpio.gz", "muster-agent-amd64"] {
         assert_eq!(get(&pages, &format!("/boot/current/{file}")).await, (200, "an agent".to_owned()), "{file}");
@@ -73,10 +84,8 @@ async fn boot_endpoints_serve_the_ipxe_script_and_the_agent_files() {
 async fn paths_outside_the_boot_files_of_a_release_return_not_found() {
     let (fleet, package, store_dir) =
         (TestServer::start(mk_url_settings()).await, mk_package(), tempfile::tempdir().unwrap());
-    let pages = BootPages::default();
     std::fs::write(store_dir.path().join("secret"), "a secret").unwrap();
-    fleet.server.releases.open(package.path(), &store_dir.path().join("boot")).unwrap();
-    let _ = pages.0.set(fleet.server.clone());
+    let pages = mk_pages(&fleet.server, &Boot::default(), package.path(), store_dir.path());
     for path in [
         "/boot/current/..%2f..%2fsecret",
         "/boot/..%2fsecret/x",
@@ -93,7 +102,7 @@ async fn paths_outside_the_boot_files_of_a_release_return_not_found() {
 #[tokio::test]
 async fn unknown_machine_is_not_told_to_boot_from_its_disk() {
     let (fleet, pages) = (TestServer::start(mk_url_settings()).await, BootPages::default());
-    let _ = pages.0.set(fleet.server.clone());
+    pages.open(&fleet.server, &Boot::default());
     for query in ["", "?mac=52-54-00-00-00-01&uuid="] {
         let answer = get(&pages, &format!("/boot/installed{query}")).await;
         assert_eq!(answer, (200, script::installed_script(false).to_owned()));
@@ -152,9 +161,8 @@ mod regression_tests {
     }
 
     async fn start(package: &std::path::Path, store_dir: &std::path::Path) -> (TestServer, BootPages) {
-        let (fleet, pages) = (TestServer::start(mk_url_settings()).await, BootPages::default());
-        fleet.server.releases.open(package, &store_dir.join("boot")).unwrap();
-        let _ = (pages.0.set(fleet.server.clone()), pages.1.set(parse(SETTINGS).unwrap().boot));
+        let fleet = TestServer::start(mk_url_settings()).await;
+        let pages = mk_pages(&fleet.server, &parse(SETTINGS).unwrap().boot, package, store_dir);
         (fleet, pages)
     }
 

@@ -1,14 +1,16 @@
 //! Tests bundles and OS images on real servers: upload, replication, repair, download and deletion.
 
 use std::fs;
+use std::io::Write as _;
 use std::path::PathBuf;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_proto::admin::v1::UploadArtifactFileRequest;
 use muster_proto::join::v1::{GetArtifactFileRequest, join_service_client::JoinServiceClient};
 use muster_tests::raw::{self, Applicant, Certified, Listener};
-use muster_tests::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, ServerSettings, eventually, write_bundle};
+use muster_tests::{Archive, ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, ServerSettings, eventually, write_bundle};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tokio::runtime::Runtime;
@@ -186,5 +188,28 @@ fn os_image_is_served_for_network_boot_and_uploading_it_again_restores_lost_file
     assert_refused(&server, &upload, "--replace")?;
     server.done(&[&upload[..], &["--replace"]].concat())?;
     assert_eq!(server.http("/boot/images/debian/x86_64/initrd.img")?.1, "new");
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn boot_files_are_available_as_soon_as_the_server_is_ready() -> Result<()> {
+    /// Much longer than the rest of the startup.
+    const READ_DELAY: Duration = Duration::from_secs(5);
+    let archive = Archive::new(16)?;
+    let [sums, original] = ["SHA256SUMS", "original"].map(|name| archive.directory().join(name));
+    // A named pipe stands for a slow disk during the first read.
+    fs::rename(&sums, &original)?;
+    ensure!(Command::new("mkfifo").arg(&sums).status()?.success());
+    std::thread::spawn(move || -> std::io::Result<()> {
+        let mut pipe = fs::File::options().write(true).open(&sums)?;
+        fs::rename(original, &sums)?;
+        std::thread::sleep(READ_DELAY);
+        pipe.write_all(&fs::read(sums)?)
+    });
+    let settings = ServerSettings { boot_files: Some(archive.directory().to_owned()), ..ServerSettings::default() };
+    let fleet = Fleet::with(1, &settings)?;
+    fleet.run_ok(&["snippet", "ipxe"])?;
+    assert_eq!(fleet.servers[0].http("/boot/current/SHA256SUMS")?.0, 200);
     Ok(())
 }

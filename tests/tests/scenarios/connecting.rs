@@ -52,7 +52,8 @@ mod regression_tests {
         printf '[server]\ndata_dir = "%s/data"\nlisten = "::"\nadvertise = "2001:db8::5"\n[boot]\nfiles = "%s"\n' $PWD $PWD/boot >server.toml
         $MUSTER server run --config server.toml 2>server.log &
         page() { exec 3<>/dev/tcp/2001:db8::5/9080 && printf 'GET %s HTTP/1.0\r\n\r\n' "$1" >&3 && cat <&3; }
-        until (page /readyz) | grep -q ' 200 ' && (page /boot/) | grep -q cpio && $MUSTER get nodes; do sleep 0.2; done
+        until (page /readyz) | grep -q ' 200 ' && $MUSTER get nodes; do sleep 0.2; done
+        (page /boot/) | grep -q cpio
         $MUSTER cluster create six --endpoint '[2001:db8::a]:6443' --kubernetes v1.34.3 \
             --pod-subnet 2001:db8:1::/56 --service-subnet 2001:db8:2::/112
         $MUSTER snippet ipxe
