@@ -12,7 +12,7 @@ vendored_library() { # CRATE VERSION DIRECTORY: records the C library that a cra
     aws-lc-sys) library aws-lc "$(sed -n 's/^#define AWSLC_VERSION_NUMBER_STRING "\(.*\)"/\1/p' "$3/aws-lc/include/openssl/base.h")" \
       "$(sed -n 's/^license = "\(.*\)"/\1/p' "$3/Cargo.toml")" ;;
     libmimalloc-sys) library mimalloc "$(awk '$2 == "MI_MALLOC_VERSION" { printf "%d.%d.%d", $3 / 10000, $3 / 100 % 100, $3 % 100 }' \
-      "$3/c_src/mimalloc/v3/include/mimalloc.h")" MIT ;;
+      "$3/mimalloc/include/mimalloc.h")" MIT ;;
     zstd-sys) library zstd "${2#*+zstd.}" 'BSD-3-Clause OR GPL-2.0-only' ;;
     linux-raw-sys) ;;
     *-sys) fail "$1 may link a C library. Next: add it to deploy/packages/dependencies.sh" ;;
