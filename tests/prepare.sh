@@ -103,21 +103,12 @@ prepare_release-tools() {
 prepare_release() (
   local name keys=$PWD/target/throwaway-keys
   prepare_release-tools
-  # The toolchain is linked or installed as target/release-rust, where reproducible.sh finds it again.
-  if [ ! -e target/release-rust/bin/rustc ]; then
-    if [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ]; then
-      ln -sfn "$(rustc --print sysroot)" target/release-rust
-    else
-      command -v micromamba >/dev/null || die "Rust cannot build for aarch64; run: rustup target add aarch64-unknown-linux-gnu"
-      micromamba create --yes --quiet --no-deps --prefix "$PWD/target/release-rust" --channel conda-forge \
-        rust{,-std-{x86_64,aarch64}-unknown-linux-gnu}=1.100.1
-    fi
-  fi
+  [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ] || rustup target add aarch64-unknown-linux-gnu
   # These keys are kept, because new ones would rebuild the agents. There are two, as during a rotation.
   mkdir -p "$keys"
   for name in current next; do [ -e "$keys/$name.key" ] || minisign -GW -p "$keys/$name.pub" -s "$keys/$name.key" >/dev/null; done
   rm -rf target/release-{unsigned,under-test}
-  PATH=$PWD/target/release-rust/bin:$PATH MUSTER_RELEASE_KEYS=$(tail -qn 1 "$keys"/*.pub | xargs) deploy/package.sh --release --out target/release-unsigned
+  MUSTER_RELEASE_KEYS=$(tail -qn 1 "$keys"/*.pub | xargs) deploy/package.sh --release --out target/release-unsigned
   use_throwaway_openpgp_key
   MUSTER_MINISIGN_KEY=$keys/current.key deploy/sign.sh target/release-unsigned target/release-under-test
   rm -r target/release-unsigned

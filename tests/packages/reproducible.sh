@@ -17,7 +17,7 @@ cd "$work/source"
 git -C "$TOP" diff --binary HEAD | git apply --allow-empty
 # The dependencies get another path too.
 ln -s "${CARGO_HOME:-$HOME/.cargo}" "$work/cargo"
-export MUSTER_RELEASE_KEYS CARGO_HOME=$work/cargo CARGO_TARGET_DIR=$work/source/build PATH=$TOP/target/release-rust/bin:$PATH
+export MUSTER_RELEASE_KEYS CARGO_HOME=$work/cargo CARGO_TARGET_DIR=$work/source/build
 # shellcheck source=deploy/packages/static.sh
 . deploy/packages/static.sh
 for program in "${@:3}"; do
