@@ -148,14 +148,19 @@ impl JobReporter {
         self.open_copy.hold(&self.key.step, api).await.to_owned()
     }
 
-    /// Returns the token that the session cancels once other work waits for this job.
+    /// Returns the token that the session cancels once this job must yield to other work.
     pub(crate) fn preemption(&self) -> CancellationToken {
         self.preemption.clone()
     }
 
-    /// Waits until the job must end its optional work, because it was withdrawn or another job waits for it.
+    /// Waits until the job is withdrawn, or another job waits for its optional work.
     pub(crate) async fn preempted(&self) {
         self.preemption.cancelled().await;
+    }
+
+    /// Checks whether [`Self::preempted`] would return at once.
+    pub(crate) fn is_preempted(&self) -> bool {
+        self.preemption.is_cancelled()
     }
 
     /// Adds the server connection for a job that uploads or downloads an etcd snapshot.

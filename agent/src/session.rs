@@ -127,7 +127,7 @@ struct Session {
     tasks: TaskTracker,
     /// The cancellation tokens of the running jobs.
     stops: BTreeMap<Key, CancellationToken>,
-    /// The last `prepare-update` job, and the token that ends its trial start.
+    /// The last job that excludes other jobs, and the token that ends its trial start or its probe gate.
     preemptible: Option<(Key, CancellationToken)>,
     /// The decrypted input (such as files and secrets) of a job that has not started yet.
     opened: Option<(Key, Payload)>,

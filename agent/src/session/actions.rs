@@ -151,7 +151,7 @@ impl Session {
         let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
         let reporter = reporter.with_file_source(self.file_source());
         let reporter = reporter.with_open_copy(self.tunnels.open_copy.clone());
-        if kind == JobKind::PrepareUpdate {
+        if kind != JobKind::TakeSnapshot && !kind.is_read_only() {
             self.preemptible = Some((job.key.clone(), reporter.preemption()));
         }
         let settings = self.agent.settings.clone();

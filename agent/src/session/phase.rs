@@ -244,14 +244,17 @@ impl Decider {
         join.or_else(task)
     }
 
-    /// Checks whether the running job `key` was withdrawn, or keeps another job from starting.
+    /// Checks whether the running job `key` was withdrawn, or is a `prepare-update` whose optional trial start
+    /// keeps another job from starting.
     pub(crate) fn must_yield(&self, key: &Key) -> bool {
         let Some(instruction) = &self.instruction else { return false };
         let waits = |step: &AssignedJob| {
             let runs_alongside = step.kind == JobKind::TakeSnapshot || step.kind.is_read_only();
             step.open && !step.done && !runs_alongside && step.id != key.step && !self.has_ended(&instruction.key(step))
         };
-        instruction.step(key).is_none() || instruction.steps.iter().any(waits)
+        instruction
+            .step(key)
+            .is_none_or(|own| own.kind == JobKind::PrepareUpdate && instruction.steps.iter().any(waits))
     }
 
     pub(crate) fn has_ended(&self, key: &Key) -> bool {

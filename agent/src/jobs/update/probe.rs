@@ -204,6 +204,11 @@ impl Upgrade<'_> {
                     }
                 },
             };
+            // The leader keeps no Pod for a withdrawn job, and the wait would delay the restore or removal that follows.
+            if self.reporter.is_preempted() {
+                let problem = "the update could not be tested with a new Pod: its job was withdrawn";
+                return Err(failed(Cause::KubeletUnhealthy, problem));
+            }
             let (since, limit, problem) = match new_since {
                 Some(since) => (since, START_TIMEOUT, format!("a new Pod does not start on the node: {why}")),
                 None => (started_at, READY_TIMEOUT, format!("the update could not be tested with a new Pod: {why}")),

@@ -37,6 +37,20 @@ async fn kubelet_upgrade_is_rolled_back_unless_a_new_pod_starts() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn withdrawn_job_does_not_wait_for_a_probe_pod() {
+    let (host, target) = mk_machine(false);
+    let argument = JobArgument::Update(Box::new(Target { probe: true, ..target }));
+    let job = mk_job(UpdateKubelet, argument, Payload::default());
+    let reporter = JobReporter::new(job.key.clone(), tokio::sync::mpsc::channel(1).0);
+    reporter.preemption().cancel();
+    let started_at = tokio::time::Instant::now();
+    let result = Box::pin(Kubeadm::new(host.clone()).execute(job, &reporter)).await;
+    assert!(matches!(&result, JobResult::Failed(failure) if failure.message.contains("withdrawn")), "{result:?}");
+    assert!(started_at.elapsed() < crate::jobs::update::READY_TIMEOUT);
+    assert_eq!(host.world().kubelet.as_deref(), Some(OLD), "the untested update is rolled back");
+}
+
+#[tokio::test(start_paused = true)]
 async fn server_tls_bootstrap_is_rolled_back_unless_the_kubelet_gets_a_serving_certificate() {
     for is_signed in [true, false] {
         let (host, _) = mk_adopted();

@@ -79,14 +79,17 @@ fn install_runs_on_a_machine_that_has_not_joined_and_is_cancelled_when_it_is_wit
 }
 
 #[test]
-fn running_job_must_yield_once_it_is_withdrawn_or_another_job_waits_for_it() {
+fn running_job_must_yield_once_it_is_withdrawn_or_another_job_waits_for_its_optional_work() {
     let (mut driver, running) = (begun(&["job-1"]), key(1, "job-1"));
     assert!(!driver.phase.must_yield(&running));
-    let with_snapshot = vec![mk_step("job-1", JobKind::Inspect), mk_step("job-2", JobKind::TakeSnapshot)];
-    for (instruction, must_yield) in
-        [(mk_instruction(1, with_snapshot), false), (mk_orders(&["job-1", "job-3"]), true), (mk_orders(&[]), true)]
-    {
-        driver.on(Input::Instruction(instruction));
-        assert_eq!(driver.phase.must_yield(&running), must_yield);
+    for (own, other, must_yield) in [
+        (JobKind::PrepareUpdate, JobKind::TakeSnapshot, false),
+        (JobKind::PrepareUpdate, JobKind::Inspect, true),
+        (JobKind::Patch, JobKind::Inspect, false),
+    ] {
+        driver.on(Input::Instruction(mk_instruction(1, vec![mk_step("job-1", own), mk_step("job-2", other)])));
+        assert_eq!(driver.phase.must_yield(&running), must_yield, "{own} before {other}");
     }
+    driver.on(Input::Instruction(mk_orders(&[])));
+    assert!(driver.phase.must_yield(&running));
 }
