@@ -150,8 +150,11 @@ test_stale() {
   for name in n2 n3; do node exec "$name" ip route delete default via 192.0.2.1; restart_networkd "$name"; done
 
   edit 'del(.pools[1].host)'
+  # The probe gate refuses a network without a name server.
+  node exec n2 sh -c 'echo DNS=192.0.2.1 >>/etc/systemd/network/lan.network'
   # n3's own file has another address.
-  edit '.pools[1].nodes[1].host.network.ethernets.eth0 = { addresses: ["{address}/24"], routes: [{ to: "default", via: "192.0.2.1" }] }'
+  edit '.pools[1].nodes[1].host.network.ethernets.eth0 = { addresses: ["{address}/24"], routes: [{ to: "default", via: "192.0.2.1" }],
+    nameservers: { addresses: ["192.0.2.1"] } }'
   check_succeeds "n2 returns to its own files" roll_out
   check "it has only their gateway, and the plugin's route and rule" "$(gateway n2) $(route_to n2 10.99.0.1) $(rules n2)" "192.0.2.1 via 192.0.2.11 99"
   for name in n2 n3; do remove_plugin_route "$name"; done
