@@ -9,6 +9,7 @@ use muster_common::files::{self, keep_owner};
 use muster_planted_bugs::{Bug, is_planted};
 
 use super::Error;
+use super::file_lock::FileLock;
 
 /// The version of the layout described in [`super`]. Lower numbers are from pre-release builds.
 const FORMAT: u32 = 6;
@@ -28,7 +29,7 @@ const SMALL_FILE_BYTES_MAX: u64 = 4096;
 pub struct DataDirectory {
     path: PathBuf,
     /// Holds the lock. The kernel releases it when the process exits for any reason.
-    _lock: File,
+    _lock: FileLock,
 }
 
 impl DataDirectory {
@@ -58,7 +59,7 @@ impl DataDirectory {
             Err(TryLockError::Error(source)) => return Err(Error::io("lock", &lock_path)(source)),
         }
         write_pid(&mut lock).map_err(Error::io("write", &lock_path))?;
-        Ok(Self { path: path.to_owned(), _lock: lock })
+        Ok(Self { path: path.to_owned(), _lock: FileLock(lock) })
     }
 
     /// Returns whether a server has ever created a log in `path`.

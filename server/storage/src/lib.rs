@@ -51,6 +51,7 @@ mod counters;
 pub mod directory;
 pub mod durable;
 mod error;
+mod file_lock;
 pub mod high_water_mark;
 mod log;
 pub mod process;

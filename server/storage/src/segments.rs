@@ -34,6 +34,7 @@ use super::backend::{Backend, Batch, Visit};
 use muster_common::files::keep_owner;
 
 use super::directory::sync_directory;
+use super::file_lock::FileLock;
 
 mod frame;
 
@@ -56,7 +57,7 @@ const SUFFIX: &str = ".segment";
 pub struct Segments {
     directory: PathBuf,
     /// The open log directory, which this process has locked. `None` after closing.
-    owner: Option<File>,
+    owner: Option<FileLock>,
     /// The open segments, oldest first. Never empty.
     segments: VecDeque<Segment>,
     locations: BTreeMap<Vec<u8>, ValueLocation>,
@@ -99,7 +100,7 @@ impl Segments {
         owner.try_lock().map_err(|error| Error::io("lock", directory)(error.into()))?;
         let (segments, locations) = (VecDeque::new(), BTreeMap::new());
         let directory = directory.to_owned();
-        let owner = Some(owner);
+        let owner = Some(FileLock(owner));
         let mut opened = Self { directory, owner, segments, locations, sequence: 1, synchronised: true, torn: false };
         let numbers = opened.numbers()?;
         for (at, number) in numbers.iter().enumerate() {
