@@ -43,7 +43,7 @@ use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{self, Stream, StreamExt as _};
 use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::client::Session;
 use muster_cli::exit::Failure;
 use muster_cli::verdict::Verdict;
@@ -201,13 +201,13 @@ struct Code {
     code: String,
 }
 
-async fn show_sign_in<G: Authenticator>(State(authenticator): State<G>, Query(Code { code }): Query<Code>) -> Markup {
+async fn show_sign_in<G: Authenticator>(State(authenticator): State<G>, Query(Code { code }): Query<Code>) -> Html {
     sign_in_page(&authenticator, &code, None)
 }
 
 /// Renders the sign-in page. The user must press a button to sign in, so that software that
 /// prefetches links cannot consume the one-time code.
-fn sign_in_page<G: Authenticator>(authenticator: &G, code: &str, refused: Option<SignInError>) -> Markup {
+fn sign_in_page<G: Authenticator>(authenticator: &G, code: &str, refused: Option<SignInError>) -> Html {
     parts::bare(
         "Muster",
         &html! {

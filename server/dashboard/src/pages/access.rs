@@ -1,6 +1,6 @@
 //! The access pages: tokens, locks, certificates, servers and users.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::client::Session;
 use muster_cli::console::plain;
 use muster_cli::exit::Failure;
@@ -16,7 +16,7 @@ use crate::machines;
 /// token.
 const TOKENS_MAX: usize = 100;
 
-pub(super) fn page(view: &View<'_>) -> Markup {
+pub(super) fn page(view: &View<'_>) -> Html {
     let content = html! {
         h1 { "Access" }
         (tabs(view, "/access"))
@@ -31,7 +31,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
 }
 
 /// Renders the links between the access pages. A user who is limited to some clusters cannot list users.
-fn tabs(view: &View<'_>, current: &str) -> Markup {
+fn tabs(view: &View<'_>, current: &str) -> Html {
     html! {
         @if !view.is_limited() {
             nav.tabs aria-label="Access" {
@@ -47,7 +47,7 @@ async fn read_users(session: &Session) -> Result<UserList, Failure> {
     session.call(async |client| client.users().list_users(ListUsersRequest::default()).await).await
 }
 
-pub(super) async fn users(it: PageRequest) -> Markup {
+pub(super) async fn users(it: PageRequest) -> Html {
     let listed = it.read_once(async move |session| read_users(session).await).await;
     let view = &it.view();
     let content = html! {
@@ -65,7 +65,7 @@ pub(super) async fn users(it: PageRequest) -> Markup {
     layout::page(Section::Access, "Users", view, &content)
 }
 
-fn user_row(user: &User) -> Markup {
+fn user_row(user: &User) -> Html {
     html! {
         tr {
             th scope="row" { (plain(&user.name)) @if !user.issuer.is_empty() { small { "through " (plain(&user.issuer)) } } }
@@ -81,14 +81,14 @@ fn user_row(user: &User) -> Markup {
     }
 }
 
-fn locks(records: &Records) -> Markup {
+fn locks(records: &Records) -> Html {
     html! {
         @if records.locks.is_empty() { p.quiet { "No lock is held or awaited." } }
         ul { @for lock in records.locks.values() { li { (machines::lock(records, lock)) } } }
     }
 }
 
-fn tokens(view: &View<'_>) -> Markup {
+fn tokens(view: &View<'_>) -> Html {
     let live = view.live_tokens();
     let may_revoke =
         |token: &Token| token.kind == "enrolment" && token.state() == TokenState::Live && view.may(Role::Admin);
@@ -116,7 +116,7 @@ fn tokens(view: &View<'_>) -> Markup {
     }
 }
 
-fn certificates(records: &Records) -> Markup {
+fn certificates(records: &Records) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Certificates" { table {
             thead { tr { th scope="col" { "Name" } th scope="col" { "Ends" } } }
@@ -127,7 +127,7 @@ fn certificates(records: &Records) -> Markup {
     }
 }
 
-fn servers(records: &Records) -> Markup {
+fn servers(records: &Records) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Servers" { table {
             thead { tr { th scope="col" { "Server" } th scope="col" { "State" } th.wide scope="col" { "Behind" } th.wide scope="col" { "Version" } th.wide scope="col" { "Waiting for" } } }

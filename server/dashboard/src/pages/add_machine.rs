@@ -1,6 +1,6 @@
 //! The page that creates a token or a join command for a new machine.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::layout::{self, Section};
@@ -18,12 +18,12 @@ pub(super) struct AddQuery {
 }
 
 /// Renders the button that opens the page, if the user may add a machine. `cluster` may be empty.
-pub(super) fn button(view: &View<'_>, cluster: &str) -> Markup {
+pub(super) fn button(view: &View<'_>, cluster: &str) -> Html {
     let link = if cluster.is_empty() { PATH.to_owned() } else { parts::link(PATH, &[("cluster", cluster)]) };
     html! { @if view.may(Role::Admin) { a.button #add-machine href=(link) { "Add a machine" } } }
 }
 
-pub(super) fn page(view: &View<'_>, query: &AddQuery) -> Markup {
+pub(super) fn page(view: &View<'_>, query: &AddQuery) -> Html {
     let cluster = view.cluster(&query.cluster).map(|_| query.cluster.as_str());
     let content = html! {
         p.crumbs { a href="/machines" { "Machines" } (parts::cluster_link(cluster.unwrap_or_default())) }
@@ -35,7 +35,7 @@ pub(super) fn page(view: &View<'_>, query: &AddQuery) -> Markup {
     layout::page(Section::Machines, "Add a machine", view, &content)
 }
 
-fn forms(view: &View<'_>, cluster: Option<&str>) -> Markup {
+fn forms(view: &View<'_>, cluster: Option<&str>) -> Html {
     html! {
         div.stack {
             section.card {

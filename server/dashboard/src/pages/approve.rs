@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::client::request_id;
 use muster_cli::console::plain;
 use muster_cli::node::{RecognisedMachine, approval};
@@ -85,7 +85,7 @@ pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
 }
 
 /// Renders the approval form for a pending machine.
-pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
+pub(super) fn form(view: &View<'_>, node: &Node) -> Html {
     html! {
         section.card.spaced {
             h2 { "Approve machine" }
@@ -106,7 +106,7 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
 
 /// Renders the bulk approval page. It shows machines listed in a cluster file, then former workers,
 /// then the other pending machines.
-pub(super) fn page(view: &View<'_>) -> Markup {
+pub(super) fn page(view: &View<'_>) -> Html {
     let (back, listed): (Vec<RecognisedMachine<'_>>, Vec<RecognisedMachine<'_>>) =
         known(view, view.role()).into_iter().partition(|known| known.replaces);
     let unrecognized = unrecognized_machines(view, view.role());
@@ -130,7 +130,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
 }
 
 /// Renders the bulk approval form for unrecognized machines. No machine is preselected.
-fn unrecognized_form(view: &View<'_>, all: &[&Node]) -> Markup {
+fn unrecognized_form(view: &View<'_>, all: &[&Node]) -> Html {
     html! {
         h2 { "New workers" }
         p { "Compare each key with the one on the machine's own screen, and tick it. Control planes are approved \
@@ -164,7 +164,7 @@ fn unrecognized_form(view: &View<'_>, all: &[&Node]) -> Markup {
     }
 }
 
-fn list(title: &str, all: &[RecognisedMachine<'_>]) -> Markup {
+fn list(title: &str, all: &[RecognisedMachine<'_>]) -> Html {
     let offered = all.iter().filter(|known| known.excluded.is_none()).count();
     html! {
         @if !all.is_empty() {

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use axum::extract::Query;
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::client::Session;
 use muster_cli::common_args::values::Since;
 use muster_cli::console::{format_timestamp, plain, timestamp};
@@ -75,7 +75,7 @@ async fn read(query: &AuditQuery, session: &Session) -> Result<Excerpt, Failure>
     Ok(Excerpt { records, older })
 }
 
-pub(super) async fn show(it: PageRequest, Query(query): Query<AuditQuery>) -> Markup {
+pub(super) async fn show(it: PageRequest, Query(query): Query<AuditQuery>) -> Html {
     let own = query.clone();
     let records = it.read_once(async move |session| read(&own, session).await).await;
     let content = html! {
@@ -102,7 +102,7 @@ pub(super) async fn show(it: PageRequest, Query(query): Query<AuditQuery>) -> Ma
     layout::page(Section::Audit, "Audit", &it.view(), &content)
 }
 
-fn row(record: &AuditRecord) -> Markup {
+fn row(record: &AuditRecord) -> Html {
     // All SPIFFE IDs of a fleet have the same trust domain.
     let path = record.by.strip_prefix("spiffe://").and_then(|id| Some(id.split_once('/')?.1));
     html! {

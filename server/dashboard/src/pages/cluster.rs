@@ -9,7 +9,7 @@ mod pools;
 use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::cluster::output::{heading_version, labels};
 use muster_cli::console::plain;
 use muster_cli::maintenance::output::{api_outage, maintenance_lines};
@@ -70,7 +70,7 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Response {
     layout::page(Section::Clusters, &format!("Cluster {name}"), view, &content).into_response()
 }
 
-fn actions(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
+fn actions(view: &View<'_>, cluster: &Cluster, name: &str) -> Html {
     let snapshot = "A control plane copies the data of etcd, and Muster's servers store it encrypted. Nothing restarts, \
                     and no Pod is evicted.";
     html! {
@@ -86,7 +86,7 @@ fn actions(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
 }
 
 /// Renders the download button, if Muster can issue the certificates that the kubeconfig asks for.
-pub(super) fn kubeconfig_link(cluster: &Cluster) -> Markup {
+pub(super) fn kubeconfig_link(cluster: &Cluster) -> Html {
     html! {
         @if cluster.issues_certificates {
             a.button href={ "/cluster/" (show::cluster_name(cluster)) "/kubeconfig" } { "Download kubeconfig" }
@@ -107,7 +107,7 @@ pub(super) async fn kubeconfig(it: PageRequest, Path(name): Path<String>) -> Res
 }
 
 /// Summarizes a cluster's health in a badge, which states its first failing condition.
-pub(super) fn health(cluster: &Cluster) -> Markup {
+pub(super) fn health(cluster: &Cluster) -> Html {
     let unhealthy = cluster.conditions.iter().filter(|it| !show::is_healthy(it));
     match unhealthy.min_by_key(|it| (show::is_rolling_out(it), !show::is_failing(it))) {
         Some(first) => parts::badge(conditions::category(first), &conditions::sentence(first)),
@@ -121,13 +121,13 @@ pub(super) fn health(cluster: &Cluster) -> Markup {
 }
 
 /// Renders the progress bar of a cluster's running rollout, if there is one.
-pub(super) fn rollout_bar(cluster: &Cluster) -> Markup {
+pub(super) fn rollout_bar(cluster: &Cluster) -> Html {
     html! { @if let Some(rollout) = show::running_rollout(cluster).filter(|rollout| !rollout.rotates_ca) {
         (parts::bar(if show::is_upgrade(rollout) { "Upgraded" } else { "Reconfigured" }, rollout.machines_done, rollout.machines))
     } }
 }
 
-fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
+fn maintenance(view: &View<'_>, cluster: &Cluster) -> Html {
     let state = cluster.maintenance.clone().unwrap_or_default();
     let (lines, name) = (maintenance_lines(cluster), plain(&show::cluster_name(cluster)));
     let (operation, consequence) = match state.paused {
@@ -154,7 +154,7 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
 }
 
 /// Renders the maintenance buttons that apply to a machine, if the viewer may use them.
-pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Markup {
+pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Html {
     let (step, name) = (show::step(node), display_name(node));
     let ask = |operation, consequence: &str| confirm(view, operation, (&node.id, &name), consequence);
     let cluster = || view.cluster(&node.cluster);
@@ -175,7 +175,7 @@ pub(super) fn is_control_plane(node: &Node) -> bool {
 }
 
 /// Renders a machine's maintenance step, and why it is not ready, unless a problem above says so.
-fn message(view: &View<'_>, node: &Node) -> Markup {
+fn message(view: &View<'_>, node: &Node) -> Html {
     let (step, reason) = (show::step(node), status_reason(node));
     let has_reason =
         StatusCategory::of_node(node) != StatusCategory::Good && !problems::is_stated(view, &node.cluster, &reason);
@@ -185,7 +185,7 @@ fn message(view: &View<'_>, node: &Node) -> Markup {
     }
 }
 
-fn machines(view: &View<'_>, cluster: &str, all: &[&Node]) -> Markup {
+fn machines(view: &View<'_>, cluster: &str, all: &[&Node]) -> Html {
     // Keep a row in place when its button is pressed, unless the list is truncated.
     let is_cut = all.len() > MACHINES_MAX;
     let shown = select(all, 0..MACHINES_MAX, |it| {

@@ -1,6 +1,6 @@
 //! Conditions as sentences. What is unhealthy comes first, and what is healthy takes one line.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_cli::show;
 use muster_model::condition::{ClusterCondition, NodeCondition};
@@ -106,7 +106,7 @@ pub(super) fn category(condition: &Condition) -> StatusCategory {
 
 /// Renders the unhealthy conditions of `cluster` or of one of its nodes as a list, and the healthy
 /// ones as one line that expands.
-pub(super) fn section(view: &View<'_>, cluster: &str, all: &[Condition]) -> Markup {
+pub(super) fn section(view: &View<'_>, cluster: &str, all: &[Condition]) -> Html {
     let (healthy, unhealthy): (Vec<&Condition>, Vec<&Condition>) = all.iter().partition(|it| show::is_healthy(it));
     html! {
         section #conditions {
@@ -121,7 +121,7 @@ pub(super) fn section(view: &View<'_>, cluster: &str, all: &[Condition]) -> Mark
     }
 }
 
-fn item(view: &View<'_>, cluster: &str, condition: &Condition) -> Markup {
+fn item(view: &View<'_>, cluster: &str, condition: &Condition) -> Html {
     let kind = category(condition);
     html! {
         li #{ "condition-" (condition.r#type) } {

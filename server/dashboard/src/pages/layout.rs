@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use muster_cli::console::plain;
 
 use super::View;
@@ -34,7 +34,7 @@ const NAVIGATION: [(Section, &str, &str); 6] = [
     (Section::Access, "/access", "M4 9h12v8H4zM7 9V6a3 3 0 016 0v3M10 12v2"),
 ];
 
-pub(super) fn head(title: &str) -> Markup {
+pub(super) fn head(title: &str) -> Html {
     html! {
         meta charset="utf-8";
         meta name="viewport" content="width=device-width";
@@ -44,7 +44,7 @@ pub(super) fn head(title: &str) -> Markup {
 }
 
 /// Renders `content` in the standard layout.
-pub(super) fn page(section: Section, title: &str, view: &View<'_>, content: &Markup) -> Markup {
+pub(super) fn page(section: Section, title: &str, view: &View<'_>, content: &Html) -> Html {
     let (sentence, kind) = (&view.verdict.sentence, StatusCategory::of_severity(view.verdict.severity()));
     html! {
         (DOCTYPE)
@@ -78,11 +78,11 @@ pub(super) fn not_found(view: &View<'_>, section: Section, kind: &str) -> Respon
     (StatusCode::NOT_FOUND, page(section, "Not found", view, &content)).into_response()
 }
 
-fn sidebar(current: Section, view: &View<'_>) -> Markup {
+fn sidebar(current: Section, view: &View<'_>) -> Html {
     html! {
         header {
             a.skip href="#content" { "Skip to content" }
-            strong.brand { (PreEscaped(LOGO)) "Muster" }
+            strong.brand { (Html::from_already_escaped_const(LOGO)) "Muster" }
             nav aria-label="Pages" {
                 @for (section, path, icon) in NAVIGATION {
                     @if section != Section::Audit || !view.is_limited() {
@@ -101,7 +101,7 @@ fn sidebar(current: Section, view: &View<'_>) -> Markup {
     }
 }
 
-fn banners(view: &View<'_>) -> Markup {
+fn banners(view: &View<'_>) -> Html {
     let doubt = view.staleness_warning();
     html! {
         p.lost #connection role="status" hidden {
@@ -120,7 +120,7 @@ fn banners(view: &View<'_>) -> Markup {
 }
 
 /// Renders the result of the last action, with an undo button if one applies.
-fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
+fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Html {
     let undo = outcome.undo.as_ref().and_then(|undo| Some((undo, undo.action_for_role(view.role())?)));
     let waiting = view.machines().find(|node| {
         may_approve(node, view.role())

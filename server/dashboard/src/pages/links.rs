@@ -1,6 +1,6 @@
 //! Links that replace the commands whose output is a page of the dashboard.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_cli::verdict::{Kind, Problem};
 use muster_model::unit_log::Unit;
@@ -61,7 +61,7 @@ struct Link {
 }
 
 /// Renders a link to the page that shows the output of `command`, or else the command to copy.
-pub(super) fn command(view: &View<'_>, topic: Topic<'_>, command: &str) -> Markup {
+pub(super) fn command(view: &View<'_>, topic: Topic<'_>, command: &str) -> Html {
     match find(view, topic, command) {
         Some(Link { path, label }) => html! { p { a.button.open href=(path) { (plain(&label)) } } },
         None => parts::command(command),

@@ -2,7 +2,7 @@
 
 use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_cli::maintenance::node::applies_to;
 use muster_cli::node::NodeAction;
@@ -29,7 +29,7 @@ pub(super) async fn show(it: PageRequest, Path(id): Path<String>) -> Response {
     }
 }
 
-fn page(view: &View<'_>, node: &Node) -> Markup {
+fn page(view: &View<'_>, node: &Node) -> Html {
     let (name, is_approvable) = (display_name(node), may_approve(node, view.role()));
     let is_own = |problem: &Problem| !is_approvable && problem.nodes.contains(&node.id);
     let has_fix = is_approvable || view.verdict.problems.iter().any(is_own);
@@ -60,7 +60,7 @@ fn page(view: &View<'_>, node: &Node) -> Markup {
 }
 
 /// Renders the actions that this user may perform on the machine.
-fn actions(view: &View<'_>, node: &Node) -> Markup {
+fn actions(view: &View<'_>, node: &Node) -> Html {
     let confirm_button = |operation: NodeAction| {
         let word = match operation {
             NodeAction::Deny => "Deny",
@@ -70,8 +70,7 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
             NodeAction::Remove if node.phase() == Phase::Denied => "Undo the denial of",
             NodeAction::Remove => "Remove",
         };
-        let form =
-            |content: Markup| parts::action(&view.page_request.current_path, operation.into(), &node.id, &content);
+        let form = |content: Html| parts::action(&view.page_request.current_path, operation.into(), &node.id, &content);
         html! {
             // The ID keeps a live refresh from turning an open confirmation into a different one.
             div #{ "do-" (<&str>::from(operation)) } {
@@ -99,11 +98,11 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
     }
 }
 
-fn fields(rows: &[(&str, String)]) -> Markup {
+fn fields(rows: &[(&str, String)]) -> Html {
     html! { dl { @for (name, value) in rows { dt { (name) } dd { (value) } } } }
 }
 
-fn steps(node: &Node) -> Markup {
+fn steps(node: &Node) -> Html {
     html! {
         @if node.steps.is_empty() { p.quiet { "None yet." } }
         ol { @for step in &node.steps {

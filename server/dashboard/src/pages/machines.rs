@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_cli::node::output::other_host_name;
 use muster_model::enums::OsUpdates;
@@ -41,7 +41,7 @@ pub(super) struct TableQuery {
     from: usize,
 }
 
-pub(super) fn page(view: &View<'_>, params: &TableQuery) -> Markup {
+pub(super) fn page(view: &View<'_>, params: &TableQuery) -> Html {
     let content = html! {
         div.title { h1 { "Machines" } (overview::machine_actions(view)) }
         div.beside {
@@ -52,7 +52,7 @@ pub(super) fn page(view: &View<'_>, params: &TableQuery) -> Markup {
     layout::page(Section::Machines, "Machines", view, &content)
 }
 
-fn search(view: &View<'_>, TableQuery { search, sort, order, .. }: &TableQuery) -> Markup {
+fn search(view: &View<'_>, TableQuery { search, sort, order, .. }: &TableQuery) -> Html {
     let mut phases = BTreeSet::new();
     phases.extend(view.machines().map(Node::phase));
     html! {
@@ -74,7 +74,7 @@ fn search(view: &View<'_>, TableQuery { search, sort, order, .. }: &TableQuery) 
     }
 }
 
-fn rows(view: &View<'_>, params: &TableQuery) -> Markup {
+fn rows(view: &View<'_>, params: &TableQuery) -> Html {
     let all = params.search.found(view);
     let from = params.from.min(all.len().saturating_sub(1) / ROWS * ROWS);
     let shown = table::sorted(&all, &view.verdict, (params.sort, params.order), from..from + ROWS);
@@ -95,7 +95,7 @@ fn rows(view: &View<'_>, params: &TableQuery) -> Markup {
     }
 }
 
-fn heading(params: &TableQuery, sort: Column, name: &str) -> Markup {
+fn heading(params: &TableQuery, sort: Column, name: &str) -> Html {
     let current = (params.sort == sort).then_some(params.order);
     let order = if current == Some(Order::Ascending) { Order::Descending } else { Order::Ascending };
     let link = parts::link("", &TableQuery { search: params.search.clone(), sort, order, from: 0 });
@@ -103,7 +103,7 @@ fn heading(params: &TableQuery, sort: Column, name: &str) -> Markup {
 }
 
 /// Renders a machine's phase, with the reason unless all is well.
-pub(super) fn status(node: &Node) -> Markup {
+pub(super) fn status(node: &Node) -> Html {
     html! {
         (parts::phase(node))
         @if StatusCategory::of_node(node) != StatusCategory::Good { small.reason { (parts::prose(&status_reason(node))) } }
@@ -111,7 +111,7 @@ pub(super) fn status(node: &Node) -> Markup {
 }
 
 /// Renders the number of a machine's pending OS updates.
-pub(super) fn updates(node: &Node) -> Markup {
+pub(super) fn updates(node: &Node) -> Html {
     html! {
         @match node.preflight.as_deref().and_then(muster_cli::node::output::updates) {
             Some(text) => span.ask[table::pending(node, OsUpdates::Security.word()) > Some(0)] { (text) },
@@ -120,7 +120,7 @@ pub(super) fn updates(node: &Node) -> Markup {
     }
 }
 
-fn row(node: &Node) -> Markup {
+fn row(node: &Node) -> Html {
     let (no_facts, no_report) = Default::default();
     let (facts, report) = (node.facts.as_deref().unwrap_or(&no_facts), node.preflight.as_deref().unwrap_or(&no_report));
     let gpus = facts.gpus.values().copied().fold(0, u32::saturating_add);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::extract::{Path, Query};
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_cli::maintenance::rollout;
 use muster_cli::operation::{node_progress, requester, state};
@@ -42,14 +42,14 @@ async fn sync(it: &PageRequest) {
 }
 
 /// Renders the reason why the operations are missing or outdated, if there is one.
-fn doubt(view: &View<'_>) -> Option<Markup> {
+fn doubt(view: &View<'_>) -> Option<Html> {
     match &view.operations_listed {
         Some((_, result)) => result.as_ref().err().map(parts::failure),
         None => Some(html! { p.empty { "No server has listed the operations yet." } }),
     }
 }
 
-pub(super) async fn list(it: PageRequest, Query(OperationQuery { cluster }): Query<OperationQuery>) -> Markup {
+pub(super) async fn list(it: PageRequest, Query(OperationQuery { cluster }): Query<OperationQuery>) -> Html {
     sync(&it).await;
     let view = &it.view();
     let all = view.operations.iter().rev().filter(|it| cluster.is_empty() || it.cluster == cluster);
@@ -106,7 +106,7 @@ fn title(it: &Operation) -> String {
     plain(&format!("{kind} of {target}"))
 }
 
-fn link(it: &Operation) -> Markup {
+fn link(it: &Operation) -> Html {
     html! { a href={ "/operation/" (it.id) } { (title(it)) } }
 }
 
@@ -123,7 +123,7 @@ fn category(it: &Operation) -> StatusCategory {
     if it.stopped.is_none() { outcome_category(it.outcome()) } else { StatusCategory::Bad }
 }
 
-fn badge(it: &Operation) -> Markup {
+fn badge(it: &Operation) -> Html {
     parts::badge(category(it), state(it))
 }
 
@@ -133,7 +133,7 @@ fn period(it: &Operation) -> RangeInclusive<u64> {
     began..=it.ended.as_ref().map_or_else(now_ms, ms).max(began)
 }
 
-fn actions(view: &View<'_>, it: &Operation) -> Markup {
+fn actions(view: &View<'_>, it: &Operation) -> Html {
     html! {
         div.actions {
             @if it.stopped.is_some() && view.may(Role::Approver) {
@@ -148,7 +148,7 @@ fn actions(view: &View<'_>, it: &Operation) -> Markup {
     }
 }
 
-fn history(ended: &[&Operation]) -> Markup {
+fn history(ended: &[&Operation]) -> Html {
     let rows = html! {
         @for it in ended.iter().take(ROWS_MAX) {
             tr #(it.id) {
@@ -173,7 +173,7 @@ fn rollout_of<'a>(view: &'a View<'_>, it: &Operation) -> Option<&'a Rollout> {
 }
 
 /// Renders why an operation has stopped, how far it is, and its stages.
-fn progress(view: &View<'_>, it: &Operation) -> Markup {
+fn progress(view: &View<'_>, it: &Operation) -> Html {
     let rollout = rollout_of(view, it);
     let done = it.targets.iter().filter(|target| target.outcome() == Outcome::Succeeded).count();
     let [done, all] = [done, it.targets.len()].map(|count| u32::try_from(count).unwrap_or(u32::MAX));
@@ -203,7 +203,7 @@ fn is_stated(it: &Operation, message: &str) -> bool {
 
 /// Renders the stages on a common time axis, and what the current one waits for. Only a rollout
 /// records its earlier stages, so any other operation has a single bar.
-fn stages(it: &Operation, rollout: Option<&Rollout>) -> Markup {
+fn stages(it: &Operation, rollout: Option<&Rollout>) -> Html {
     let (began, end) = period(it).into_inner();
     let recorded = rollout.iter().flat_map(|rollout| &rollout.stages);
     let mut all: Vec<(&str, &str, u64)> = recorded
@@ -236,7 +236,7 @@ fn stages(it: &Operation, rollout: Option<&Rollout>) -> Markup {
 }
 
 /// Renders the machines that the operation is working on, their timeline, and the results so far.
-fn nodes(view: &View<'_>, it: &Operation) -> Markup {
+fn nodes(view: &View<'_>, it: &Operation) -> Html {
     let own: Vec<&Node> = if it.targets.is_empty() {
         view.machines().filter(|node| node.cluster == it.cluster).collect()
     } else {

@@ -1,6 +1,6 @@
 //! The overview and the list of clusters.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::cluster::output::{heading_version, labels};
 use muster_cli::console::plain;
 use muster_cli::etcd_backup::output::snapshot_summary;
@@ -21,7 +21,7 @@ const EVENTS: usize = 6;
 /// Maximum number of clusters on the overview. Each costs a pass over the machines.
 const CLUSTERS_MAX: usize = 4;
 
-pub(super) fn page(view: &View<'_>) -> Markup {
+pub(super) fn page(view: &View<'_>) -> Html {
     let all = sorted(view);
     let healthy = html! { (all.iter().filter(|it| is_healthy(it)).count()) " healthy" };
     let content = html! {
@@ -47,7 +47,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
 }
 
 /// Renders the key figures of the machines of `cluster`, or of all clusters if it is empty.
-pub(super) fn totals(totals: &Totals, cluster: &str) -> Markup {
+pub(super) fn totals(totals: &Totals, cluster: &str) -> Html {
     let Totals { machines, ready, cpus, memory_mib, reporting, outdated } = *totals;
     let gauge = html! { progress value=(ready) max=(machines.max(1)) aria-label="Machines ready" {} };
     let link = parts::link("/machines", &[("cluster", cluster), ("updates", "all")]);
@@ -61,7 +61,7 @@ pub(super) fn totals(totals: &Totals, cluster: &str) -> Markup {
 }
 
 /// Renders the button that adds a machine, and a link to the bulk approval page if several are pending.
-pub(super) fn machine_actions(view: &View<'_>) -> Markup {
+pub(super) fn machine_actions(view: &View<'_>) -> Html {
     let role = view.role();
     let waiting = view.machines().filter(|node| may_approve(node, role)).count();
     html! {
@@ -85,7 +85,7 @@ fn sorted<'a>(view: &'a View<'_>) -> Vec<&'a Cluster> {
     all
 }
 
-fn no_cluster() -> Markup {
+fn no_cluster() -> Html {
     html! {
         div.empty {
             p { "There is no cluster yet. Create one:" }
@@ -95,7 +95,7 @@ fn no_cluster() -> Markup {
 }
 
 /// Renders how many of a cluster's control planes and workers are ready.
-fn readiness(view: &View<'_>, it: &Cluster) -> Markup {
+fn readiness(view: &View<'_>, it: &Cluster) -> Html {
     html! {
         (parts::bar("Control planes", it.control_planes_ready, expected_count(view, it, Role::ControlPlane, it.control_planes_desired)))
         (parts::bar("Workers", it.workers_ready, expected_count(view, it, Role::Worker, it.workers_desired)))
@@ -103,7 +103,7 @@ fn readiness(view: &View<'_>, it: &Cluster) -> Markup {
     }
 }
 
-fn card(view: &View<'_>, it: &Cluster) -> Markup {
+fn card(view: &View<'_>, it: &Cluster) -> Html {
     let name = show::cluster_name(it);
     html! {
         div.card #{ "cluster-" (name) } {
@@ -117,14 +117,14 @@ fn card(view: &View<'_>, it: &Cluster) -> Markup {
 }
 
 /// Renders when the first of the certificates that a cluster's control planes report expires.
-fn certificate_expiry(cluster: &Cluster) -> Markup {
+fn certificate_expiry(cluster: &Cluster) -> Html {
     let planes = cluster.control_plane_certificates.iter();
     let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.cas));
     let first = all.filter_map(|it| it.not_after).min_by_key(|at| at.seconds);
     html! { @if first.is_some() { "First certificate expiry: " (parts::until(first.as_ref())) } }
 }
 
-pub(super) fn clusters_page(view: &View<'_>) -> Markup {
+pub(super) fn clusters_page(view: &View<'_>) -> Html {
     let rows = html! {
         @for it in sorted(view) {
             @let name = show::cluster_name(it);

@@ -6,7 +6,7 @@
 use axum::Form;
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::client::{Session, request_id};
 use muster_cli::console::{about, plain, plain_lines};
 use muster_cli::exit::{Exit, Failure};
@@ -55,7 +55,7 @@ fn no_cluster() -> Failure {
 }
 
 /// Renders the start button. Its form has the page's own URL, and so the parameters of the plan.
-fn start_button(view: &View<'_>, label: &str, digest: &str) -> Markup {
+fn start_button(view: &View<'_>, label: &str, digest: &str) -> Html {
     html! {
         @if view.may(Role::Admin) {
             form.row #start method="post" action=(view.page_request.current_path) {
@@ -75,7 +75,7 @@ fn redirect(it: &PageRequest, started: Result<OperationList, Failure>) -> Respon
     redirect_with_result(&it.viewer, &path, started.map(|_| ActionOutcome::new(words)))
 }
 
-fn page(view: &View<'_>, (title, cluster): (&str, &str), fields: &Markup, plan: &Markup) -> Response {
+fn page(view: &View<'_>, (title, cluster): (&str, &str), fields: &Html, plan: &Html) -> Response {
     let content = html! {
         p.crumbs { a href="/clusters" { "Clusters" } (parts::cluster_link(cluster)) }
         h1 { (title) }
@@ -85,7 +85,7 @@ fn page(view: &View<'_>, (title, cluster): (&str, &str), fields: &Markup, plan: 
     layout::page(Section::Clusters, title, view, &content).into_response()
 }
 
-fn warnings(all: &[impl ToString]) -> Markup {
+fn warnings(all: &[impl ToString]) -> Html {
     html! {
         @for warning in all.iter().take(LISTED_MAX) { p.notice.warning { strong { "Warning: " } (parts::prose(&warning.to_string())) } }
         @if all.len() > LISTED_MAX { p.ask { "And " (all.len() - LISTED_MAX) " more warnings." } }
@@ -156,7 +156,7 @@ pub(super) async fn show_upgrade(it: PageRequest, Query(query): Query<UpgradeQue
     page(view, ("Upgrade Kubernetes", &query.cluster), &fields, &plan)
 }
 
-fn upgrade_plan(view: &View<'_>, plan: &RolloutPlan, digest: &str) -> Markup {
+fn upgrade_plan(view: &View<'_>, plan: &RolloutPlan, digest: &str) -> Html {
     let steps = html! {
         @for step in &plan.steps {
             tr { td.text { (parts::prose(&step.text)) } td { (plain(&step.version)) } td { (about(step.seconds)) } }

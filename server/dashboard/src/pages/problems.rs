@@ -1,6 +1,6 @@
 //! Problems, each with its cause and its fix.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_cli::verdict::{Kind, Problem, Severity};
 use muster_proto::admin::v1::FixStep;
@@ -14,7 +14,7 @@ use crate::machines::{StatusCategory, status_reason};
 const PROBLEMS_MAX: usize = 9;
 
 /// Renders the problems that `is_shown` selects, most severe first.
-pub(super) fn list(view: &View<'_>, is_shown: impl Fn(&Problem) -> bool) -> Markup {
+pub(super) fn list(view: &View<'_>, is_shown: impl Fn(&Problem) -> bool) -> Html {
     let all: Vec<&Problem> = view.verdict.problems.iter().filter(|it| is_shown(it)).collect();
     html! {
         section #problems {
@@ -30,7 +30,7 @@ pub(super) fn list(view: &View<'_>, is_shown: impl Fn(&Problem) -> bool) -> Mark
 }
 
 /// Renders a problem with its cause and fix. The heading links to the page where the user can act.
-fn card(view: &View<'_>, problem: &Problem) -> Markup {
+fn card(view: &View<'_>, problem: &Problem) -> Html {
     let node = problem.nodes.first();
     let waiting = node.and_then(|id| view.node(id)).filter(|node| may_approve(node, view.role()));
     let only = waiting.filter(|_| problem.nodes.len() == 1);
@@ -71,7 +71,7 @@ fn cause(problem: &Problem) -> &str {
 }
 
 /// Renders a fix up to its first command or link. The rest is collapsed.
-pub(super) fn fix(view: &View<'_>, topic: Topic<'_>, steps: &[FixStep]) -> Markup {
+pub(super) fn fix(view: &View<'_>, topic: Topic<'_>, steps: &[FixStep]) -> Html {
     let (mut first, mut rest, mut has_command) = (Vec::new(), Vec::new(), false);
     for step in steps {
         if !step.text.is_empty() {

@@ -3,7 +3,7 @@
 use axum::extract::{Path, Query, State};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use http::{Extensions, HeaderMap, StatusCode, header};
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_cli::login::code_flow::{CodeVerifier, Redirected, TIMEOUT};
 use muster_cli::login::new_key;
@@ -15,7 +15,7 @@ use crate::{auth, auth::Authenticator, auth::SingleSignOn};
 const COOKIE: &str = "__Host-muster-sign-in";
 
 /// Renders a button for each issuer.
-pub(super) fn buttons(authenticator: &impl Authenticator) -> Markup {
+pub(super) fn buttons(authenticator: &impl Authenticator) -> Html {
     html! {
         @for issuer in authenticator.single_sign_on().map(SingleSignOn::issuers).unwrap_or_default() {
             form method="post" action={ "/sign-in/" (issuer) } { button.main { "Sign in with " (issuer) } }

@@ -7,7 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::verdict::MachineState;
 
 use super::View;
@@ -116,7 +116,7 @@ fn shorten_ids(records: &Records, groups: &mut [Group]) {
 }
 
 /// Renders the tiles of all machines, or of the rack or pool selected by `search`.
-pub(super) fn picture(view: &View<'_>, search: &Search) -> Markup {
+pub(super) fn picture(view: &View<'_>, search: &Search) -> Html {
     let mut groups = groups(view, &view.verdict);
     let is_requested = |Group { search: own, .. }: &Group| match search {
         Search { rack: Some(_), .. } => own.rack == search.rack,
@@ -139,7 +139,7 @@ pub(super) fn picture(view: &View<'_>, search: &Search) -> Markup {
     }
 }
 
-fn rack(group: &Group, positions: &mut impl Iterator<Item = Option<usize>>) -> Markup {
+fn rack(group: &Group, positions: &mut impl Iterator<Item = Option<usize>>) -> Html {
     let tiles: Vec<(&Tile, Option<usize>)> = group.tiles.iter().zip(positions).collect();
     let runs = tiles.chunk_by(|(_, one), (_, next)| one.is_some_and(|one| *next == Some(one + 1)));
     let states: String = group.tiles.iter().map(|tile| letter(tile.state)).collect();

@@ -1,6 +1,6 @@
 //! Renders the timeline chart as SVG.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_proto::admin::v1::Node;
 use muster_proto::enrolment::v1::Phase;
@@ -35,7 +35,7 @@ pub(super) struct TimelineQuery {
     from: String,
 }
 
-pub(super) fn page(view: &View<'_>, params: &TimelineQuery) -> Markup {
+pub(super) fn page(view: &View<'_>, params: &TimelineQuery) -> Html {
     let content = html! {
         p.crumbs { a href="/operations" { "Operations" } }
         h1 { "Timeline" }
@@ -60,7 +60,7 @@ pub(super) fn page(view: &View<'_>, params: &TimelineQuery) -> Markup {
 }
 
 /// Wraps the chart so that it scrolls horizontally on a narrow screen and its text stays readable.
-pub(super) fn frame(picture: &Markup) -> Markup {
+pub(super) fn frame(picture: &Html) -> Html {
     html! {
         p.note.sideways { "Swipe to see the rest of the chart. →" }
         div.scroll.chart tabindex="0" role="region" aria-label="Timeline chart" { (picture) }
@@ -68,7 +68,7 @@ pub(super) fn frame(picture: &Markup) -> Markup {
 }
 
 /// Renders the chart as a standalone SVG.
-pub(super) fn picture(records: &Records, params: &TimelineQuery) -> Markup {
+pub(super) fn picture(records: &Records, params: &TimelineQuery) -> Html {
     draw(chart(records, params).as_ref())
 }
 
@@ -82,11 +82,11 @@ fn chart(records: &Records, params: &TimelineQuery) -> Option<TimelineChart> {
 }
 
 /// Renders the timeline of one machine.
-pub(super) fn node_timeline(node: &Node) -> Markup {
+pub(super) fn node_timeline(node: &Node) -> Html {
     draw(TimelineChart::for_node(node).as_ref())
 }
 
-pub(super) fn draw(picture: Option<&TimelineChart>) -> Markup {
+pub(super) fn draw(picture: Option<&TimelineChart>) -> Html {
     let Some(picture) = picture else {
         return html! { p.quiet { "No machine has started yet." } };
     };
@@ -128,10 +128,9 @@ pub(super) fn draw(picture: Option<&TimelineChart>) -> Markup {
     }
 }
 
-/// Renders an SVG `<title>`, the tooltip of a bar. The tag is written by hand because maud treats
-/// `title` as the page title.
-fn title(text: &str) -> Markup {
-    html! { (PreEscaped("<title>")) (plain(text)) (PreEscaped("</title>")) }
+/// Renders an SVG `<title>`, the tooltip of a bar.
+fn title(text: &str) -> Html {
+    html! { title { (plain(text)) } }
 }
 
 /// Returns the chart colour of a phase: yellow or grey if the machine is waiting; blue, green or

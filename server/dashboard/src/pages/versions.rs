@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_cli::show;
 use muster_model::release::versions::{MINOR_VERSIONS, MinorVersion, Source};
@@ -16,7 +16,7 @@ use crate::machines::StatusCategory;
 
 /// Renders a row for each version, newest first. It has the clusters that run the version, and those that
 /// are being upgraded to it. The section is empty unless there are several clusters.
-pub(super) fn section(view: &View<'_>) -> Markup {
+pub(super) fn section(view: &View<'_>) -> Html {
     let clusters = muster_cli::verdict::cluster_summaries(view.clusters.values());
     let all: BTreeSet<&str> = clusters
         .iter()
@@ -36,7 +36,7 @@ pub(super) fn section(view: &View<'_>) -> Markup {
     }
 }
 
-fn row(view: &View<'_>, version: &str, clusters: &[ClusterSummary]) -> Markup {
+fn row(view: &View<'_>, version: &str, clusters: &[ClusterSummary]) -> Html {
     let running = clusters.iter().filter(|it| it.version == version);
     let upgrading = clusters.iter().filter(|it| it.target_version == version);
     html! {
@@ -78,7 +78,7 @@ fn newer_minors(cluster: &Cluster) -> Vec<&'static MinorVersion> {
 }
 
 /// Renders the note below a cluster's version, which names a newer one if there is one.
-pub(super) fn hint(view: &View<'_>, cluster: &Cluster) -> Markup {
+pub(super) fn hint(view: &View<'_>, cluster: &Cluster) -> Html {
     let release = newer_releases(view, cluster).pop().map(|it| plain(&it.version));
     let newer = release.or_else(|| newer_minors(cluster).last().map(|it| format!("1.{}", it.minor)));
     html! {
@@ -89,7 +89,7 @@ pub(super) fn hint(view: &View<'_>, cluster: &Cluster) -> Markup {
 }
 
 /// Renders a cluster's version, the newer ones that other clusters run, and the newer minor versions.
-pub(super) fn available(view: &View<'_>, cluster: &Cluster) -> Markup {
+pub(super) fn available(view: &View<'_>, cluster: &Cluster) -> Html {
     let Some(own) = minor(&cluster.running_version) else {
         return html! { p.empty { "No API server has reported its version." } };
     };
@@ -127,7 +127,7 @@ pub(super) fn available(view: &View<'_>, cluster: &Cluster) -> Markup {
 }
 
 /// Renders when the Kubernetes project's support for a minor version ends.
-fn support(version: &MinorVersion) -> Markup {
+fn support(version: &MinorVersion) -> Html {
     let Ok(end) = format!("{}T23:59:59Z", version.end_of_life).parse::<jiff::Timestamp>() else { return html! {} };
     let at = muster_proto::Timestamp { seconds: end.as_second(), nanos: 0 };
     html! { @if end > now() { "Its support ends " } @else { "Its support ended " } (parts::until(Some(&at))) "." }

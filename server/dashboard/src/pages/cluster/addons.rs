@@ -1,6 +1,6 @@
 //! A cluster's add-ons.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_proto::admin::v1::{AddonStatus, Cluster, addon_status::Phase};
 
@@ -8,7 +8,7 @@ use crate::machines::StatusCategory;
 use crate::pages::parts;
 
 /// Renders the add-ons in the order in which they are applied.
-pub(super) fn list(cluster: &Cluster) -> Markup {
+pub(super) fn list(cluster: &Cluster) -> Html {
     html! {
         @if cluster.addons.is_empty() {
             p.empty { "Muster applies no add-ons. List manifests and charts under " code { "addons" } " in the cluster file." }
@@ -16,7 +16,7 @@ pub(super) fn list(cluster: &Cluster) -> Markup {
     }
 }
 
-fn item(addon: &AddonStatus) -> Markup {
+fn item(addon: &AddonStatus) -> Html {
     let (kind, state) = match addon.phase() {
         Phase::Ready => (StatusCategory::Good, "Ready"),
         Phase::HandedOver => (StatusCategory::Good, "Handed over"),

@@ -1,6 +1,6 @@
 //! A cluster's etcd snapshots and restore drills.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_model::ClusterSpec;
 use muster_proto::admin::v1::{Cluster, EtcdSnapshot, RestoreDrill};
@@ -9,7 +9,7 @@ use crate::machines::StatusCategory;
 use crate::pages::{View, parts};
 
 /// Renders the last snapshot, the last drill, and a table of all snapshots, newest first.
-pub(super) fn section(view: &View<'_>, cluster: &Cluster, spec: &ClusterSpec) -> Markup {
+pub(super) fn section(view: &View<'_>, cluster: &Cluster, spec: &ClusterSpec) -> Html {
     let (all, problem) = match &cluster.snapshots {
         Some(snapshots) => (snapshots.items.as_slice(), snapshots.problem.as_str()),
         None => (&[][..], ""),
@@ -24,7 +24,7 @@ pub(super) fn section(view: &View<'_>, cluster: &Cluster, spec: &ClusterSpec) ->
     }
 }
 
-fn last_snapshot(spec: &ClusterSpec, all: &[EtcdSnapshot], problem: &str) -> Markup {
+fn last_snapshot(spec: &ClusterSpec, all: &[EtcdSnapshot], problem: &str) -> Html {
     let usable = all.iter().rfind(|it| !it.servers.is_empty() && !it.suspect);
     html! {
         li #last-snapshot { div {
@@ -37,7 +37,7 @@ fn last_snapshot(spec: &ClusterSpec, all: &[EtcdSnapshot], problem: &str) -> Mar
     }
 }
 
-fn last_drill(spec: &ClusterSpec, all: &[EtcdSnapshot]) -> Markup {
+fn last_drill(spec: &ClusterSpec, all: &[EtcdSnapshot]) -> Html {
     let drills = all.iter().filter_map(|it| Some((it.number, it.drill.as_ref()?)));
     let last = drills.max_by_key(|(_, drill)| drill.ended.map(|at| at.seconds));
     html! {
@@ -56,7 +56,7 @@ fn last_drill(spec: &ClusterSpec, all: &[EtcdSnapshot]) -> Markup {
     }
 }
 
-fn drill_badge(drill: &RestoreDrill) -> Markup {
+fn drill_badge(drill: &RestoreDrill) -> Html {
     match (drill.passed, drill.unchecked.is_empty()) {
         (false, _) => parts::badge(StatusCategory::Bad, "Failed"),
         (true, false) => parts::badge(StatusCategory::AwaitingDecision, "Partly checked"),
@@ -64,7 +64,7 @@ fn drill_badge(drill: &RestoreDrill) -> Markup {
     }
 }
 
-fn row(view: &View<'_>, cluster: &str, snapshot: &EtcdSnapshot) -> Markup {
+fn row(view: &View<'_>, cluster: &str, snapshot: &EtcdSnapshot) -> Html {
     let notes = [
         (!snapshot.pins.is_empty(), "pinned"),
         (snapshot.suspect, "suspect"),

@@ -1,12 +1,12 @@
 //! A cluster's settings and local changes.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::{plain, plain_lines};
 use muster_model::ClusterSpec;
 use muster_proto::admin::v1::Cluster;
 
 /// Renders the main settings of the cluster file, and the local changes that differ from it.
-pub(super) fn card(cluster: &Cluster, spec: &ClusterSpec) -> Markup {
+pub(super) fn card(cluster: &Cluster, spec: &ClusterSpec) -> Html {
     let settings = [
         ("Pod subnet", spec.kubernetes.pod_subnet.as_str()),
         ("Service subnet", spec.service_subnets()),

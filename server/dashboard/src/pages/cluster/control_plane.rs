@@ -1,6 +1,6 @@
 //! A cluster's API servers, etcd members and certificates.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_proto::admin::v1::{
     CertificateExpiry, Cluster, ControlPlaneCertificates, EtcdMember, control_plane_certificates::Renewal,
@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{
 use crate::machines::StatusCategory;
 use crate::pages::{View, parts};
 
-pub(super) fn api_servers(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
+pub(super) fn api_servers(view: &View<'_>, cluster: &Cluster, name: &str) -> Html {
     let mut all: Vec<(&String, &String)> = cluster.api_server_versions.iter().collect();
     all.sort();
     let rows = html! { @for (node, version) in &all {
@@ -21,7 +21,7 @@ pub(super) fn api_servers(view: &View<'_>, cluster: &Cluster, name: &str) -> Mar
     html! { @if all.is_empty() { p.empty { "None is known." } } @else { (parts::table("API servers", &["Node", "Version"], &rows)) } }
 }
 
-pub(super) fn etcd(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
+pub(super) fn etcd(view: &View<'_>, cluster: &Cluster, name: &str) -> Html {
     let members = cluster.etcd.as_ref().map_or(&[][..], |etcd| etcd.members.as_slice());
     let rows = html! { @for member in members {
         tr {
@@ -39,7 +39,7 @@ pub(super) fn etcd(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
     }
 }
 
-fn member_health(member: &EtcdMember) -> Markup {
+fn member_health(member: &EtcdMember) -> Html {
     match (member.removing, member.started, member.healthy) {
         (true, ..) => parts::badge(StatusCategory::InProgress, "being removed"),
         (_, false, _) => parts::badge(StatusCategory::InProgress, "not started"),
@@ -49,7 +49,7 @@ fn member_health(member: &EtcdMember) -> Markup {
 }
 
 /// Renders the certificates that expire first on each control plane, and then the CAs.
-pub(super) fn certificates(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
+pub(super) fn certificates(view: &View<'_>, cluster: &Cluster, name: &str) -> Html {
     let rows = html! {
         @for plane in &cluster.control_plane_certificates { (plane_rows(&parts::node_link(view, name, &plane.node_name), plane)) }
         @for ca in &cluster.certificates { (row(&html! { "CA" }, ca, &html! { "By a CA rotation" })) }
@@ -60,7 +60,7 @@ pub(super) fn certificates(view: &View<'_>, cluster: &Cluster, name: &str) -> Ma
     }
 }
 
-fn plane_rows(node: &Markup, plane: &ControlPlaneCertificates) -> Markup {
+fn plane_rows(node: &Html, plane: &ControlPlaneCertificates) -> Html {
     let end = |certificate: &CertificateExpiry| certificate.not_after.map(|at| at.seconds);
     let first = plane.first.clone().unwrap_or_default();
     let earlier_cas = plane.cas.iter().filter(|ca| end(ca) < end(&first));
@@ -71,7 +71,7 @@ fn plane_rows(node: &Markup, plane: &ControlPlaneCertificates) -> Markup {
     }
 }
 
-fn renewal(plane: &ControlPlaneCertificates) -> Markup {
+fn renewal(plane: &ControlPlaneCertificates) -> Html {
     match plane.renewal() {
         Renewal::NotDue if plane.due.is_none() => html! { "No renewable certificate is reported" },
         Renewal::NotDue => html! { "Automatic, " (parts::until(plane.due.as_ref())) },
@@ -83,7 +83,7 @@ fn renewal(plane: &ControlPlaneCertificates) -> Markup {
     }
 }
 
-fn row(owner: &Markup, certificate: &CertificateExpiry, renewal: &Markup) -> Markup {
+fn row(owner: &Html, certificate: &CertificateExpiry, renewal: &Html) -> Html {
     html! {
         tr {
             th scope="row" { (owner) small { (plain(&certificate.name)) } }

@@ -1,6 +1,6 @@
 //! A cluster's pools, and what limits their maintenance: windows and health gates.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use muster_cli::console::plain;
 use muster_model::enums::{OsUpdates, Reboot};
 use muster_model::maintenance::gates::HealthGate;
@@ -16,13 +16,13 @@ const MINUTE_MS: u64 = 60_000;
 const WEEK_MINUTES: u64 = 7 * 24 * 60;
 
 /// Renders a row for each pool. `nodes` are the machines of the cluster.
-pub(super) fn table(view: &View<'_>, spec: &ClusterSpec, nodes: &[&Node]) -> Markup {
+pub(super) fn table(view: &View<'_>, spec: &ClusterSpec, nodes: &[&Node]) -> Html {
     let rows = html! { @for pool in &spec.pools { (row(view, spec, pool, nodes)) } };
     let columns = ["Pool", "Ready", "Admission", "Maintenance", "Automatic updates", "Labels and taints"];
     html! { @if spec.pools.is_empty() { p.empty { "The cluster file has no pools." } } @else { (parts::table("Pool table", &columns, &rows)) } }
 }
 
-fn row(view: &View<'_>, spec: &ClusterSpec, pool: &Pool, nodes: &[&Node]) -> Markup {
+fn row(view: &View<'_>, spec: &ClusterSpec, pool: &Pool, nodes: &[&Node]) -> Html {
     let own = nodes.iter().copied().filter(|node| node.pool == pool.name);
     let Totals { machines, ready, .. } = Totals::of(own, &view.verdict);
     let expected = machines.max(pool.count).max(u32::try_from(pool.nodes.len()).unwrap_or(u32::MAX));
@@ -61,7 +61,7 @@ fn next_change_ms(spec: &ClusterSpec, from_ms: u64) -> Option<u64> {
 }
 
 /// Renders when maintenance may start: the windows, the domain and the order of clusters.
-pub(super) fn windows(cluster: &Cluster, spec: &ClusterSpec) -> Markup {
+pub(super) fn windows(cluster: &Cluster, spec: &ClusterSpec) -> Html {
     let order = cluster.maintenance.as_ref().and_then(|it| it.order.as_ref());
     html! {
         ul.card.items {
@@ -84,7 +84,7 @@ pub(super) fn windows(cluster: &Cluster, spec: &ClusterSpec) -> Markup {
     }
 }
 
-fn hours(spec: &ClusterSpec) -> Markup {
+fn hours(spec: &ClusterSpec) -> Html {
     let at_ms = now_ms();
     let is_open = spec.is_in_maintenance_window(at_ms);
     let change = next_change_ms(spec, at_ms).map(muster_cli::console::timestamp);
@@ -103,7 +103,7 @@ fn hours(spec: &ClusterSpec) -> Markup {
 }
 
 /// Renders the health gates of each pool that has its own.
-pub(super) fn gates(cluster: &Cluster, spec: &ClusterSpec) -> Markup {
+pub(super) fn gates(cluster: &Cluster, spec: &ClusterSpec) -> Html {
     let closed = cluster.maintenance.as_ref().map_or(&[][..], |it| it.closed_gates.as_slice());
     let gated = spec.pools.iter().filter(|pool| pool.health_gate != HealthGate::default());
     html! {
@@ -119,7 +119,7 @@ pub(super) fn gates(cluster: &Cluster, spec: &ClusterSpec) -> Markup {
 
 /// Renders a pool's gate. `closed` has a message for each closed gate that work waits for; the API
 /// does not report the others, so none is shown as open.
-fn gate(pool: &Pool, closed: &[String]) -> Markup {
+fn gate(pool: &Pool, closed: &[String]) -> Html {
     let own = &pool.health_gate;
     let start = format!("pool {} ", pool.name);
     let why = closed.iter().find(|message| message.starts_with(&start));
