@@ -125,7 +125,7 @@ test_addons() {
   kubectl -n kube-system rollout status deployment coredns --timeout 3m
   check_eventually 60 "the changes are drift" True/LocalChanges condition Drifted
   check_fails "they block the upgrade" upgrade --dry-run
-  check_output 'containers\[coredns\]\.resources' 'spec\.revisionHistoryLimit' 'Declare them in an add-on' \
+  check_output 'containers\[coredns\]\.resources' 'spec\.revisionHistoryLimit' 'declare them in an add-on' \
     'metadata\.labels\.team' 'Service/kube-dns\.metadata\.annotations\.owner' 'ClusterRole/system:coredns\.rules'
   kubectl -n kube-system patch deployment coredns --patch '{"spec": {"minReadySeconds": 1}}'
   node exec n1 kubeadm upgrade node phase addon all
@@ -167,7 +167,9 @@ END
 }
 
 test_changed-file() {
-  local file=$WORK/site/release/v$TO/bin/linux/amd64/kubeadm before planned operation
+  local file=$WORK/site/release/v$TO/bin/linux/amd64/kubeadm before planned operation name
+  # A node does not download a file again that it has from an earlier attempt, if its checksum is that of the plan.
+  for name in n1 n2; do node exec $name rm -f /var/lib/muster-upgrade/usr/bin/kubeadm; done
   before=$(api_server) planned=$(<"$file.sha256")
   rm "$file"
   echo changed >"$file"
