@@ -3,7 +3,7 @@
 mod bmc;
 mod passwords;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use muster_tests::{Fleet, LONG_TIMEOUT, Output, eventually};
 use serde_json::{Value, json};
 
@@ -241,24 +241,32 @@ fn unfence_removes_a_taint_that_no_watch_has_shown() -> Result<()> {
 #[test]
 #[ignore = "e2e: slow"]
 fn leader_that_is_frozen_after_it_committed_a_power_off_sends_nothing_when_it_resumes() -> Result<()> {
-    let mut fleet = Fleet::of(3)?;
+    let mut fleet = Fleet::of(5)?;
     list_rows(&fleet, &["w1"])?;
     let (bmc, old) = (bind(&fleet, "w1", Vendor::Generic)?, fleet.leader()?);
-    let followers = [(old + 1) % 3, (old + 2) % 3];
+    let [successor, paused @ ..] = [1, 2, 3, 4].map(|offset| (old + offset) % 5);
     bmc.machine().is_on = true;
     bmc.machine().is_stalled = true;
     fleet.run_ok(&["node", "power", "off", "w1", "--yes", "--no-wait"])?;
     wait_for("the leader reads the system", || bmc.machine().stalled > 0)?;
 
-    // The entry waits in the followers' sockets, so it commits only after the leader is frozen.
-    let appended = fleet.metric(old, "muster_raft_last_log_index")?;
-    followers.iter().try_for_each(|at| fleet.servers[*at].pause())?;
+    // The metric is up to a second old, so it cannot tell where the log ends now.
+    let status = fleet.servers[old].json(&["status"])?;
+    let applied: f64 = status["appliedIndex"].as_str().context("no index")?.parse()?;
+    // Only two of five servers get the entry, so it commits only after the leader is frozen.
+    paused.iter().try_for_each(|at| fleet.servers[*at].pause())?;
     bmc.machine().is_stalled = false;
-    wait_for("the leader appends its request", || {
-        fleet.metric(old, "muster_raft_last_log_index").is_ok_and(|it| it > appended)
+    wait_for("a follower has the leader's request", || {
+        fleet.metric(successor, "muster_raft_last_log_index").is_ok_and(|it| it > applied)
     })?;
     fleet.servers[old].pause()?;
-    followers.iter().try_for_each(|at| fleet.servers[*at].resume())?;
+    // With three servers running, an election needs the successor's vote, which goes to no server that lacks the entry.
+    let [returning @ .., last] = paused;
+    returning.iter().try_for_each(|at| fleet.servers[*at].resume())?;
+    wait_for("the entry is committed", || {
+        fleet.metric(successor, "muster_raft_applied_index").is_ok_and(|it| it > applied)
+    })?;
+    fleet.servers[last].resume()?;
     fleet.leader_other_than(old)?;
     wait_for("the new leader cuts the power", || !bmc.machine().is_on)?;
     let audit = fleet.run_ok(&["fleet", "audit", "export"])?;
