@@ -34,6 +34,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(75);
 const WORKING_PULL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a pull may keep failing after a change.
 const PULL_RETRY_TIME: Duration = Duration::from_secs(3);
+/// What containerd's error contains if an endpoint has answered with something else than a manifest.
+const NOT_A_MANIFEST: &str = "unexpected media type";
 const ISSUER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The first containerd that sends a registry's headers to its token service too.
 const AUTHENTICATES_TOKENS: Series = Series(2, 1);
@@ -132,7 +134,7 @@ fn judge(error: &str, is_login_sent: Option<bool>) -> Result<(), Refusal> {
     let has = |words: &[&str]| words.iter().any(|it| error.contains(it));
     if has(&[&format!("//{PROBE_HOST}/")]) {
         Err(Refusal::Ignored)
-    } else if has(&["unexpected media type"]) {
+    } else if has(&[NOT_A_MANIFEST]) {
         // containerd does not fall back to the next endpoint, and its error ends with "not found".
         Err(Refusal::NotARegistry)
     } else if has(&["x509:"]) {
@@ -203,6 +205,7 @@ impl Convergence<'_> {
         }
         let (has_new_route, mut endpoints) = (self.record.needs_runtime_restart, Endpoint::required(desired));
         let restarted = edited.and(self.restart_runtime().await);
+        let mut unnamed_images = Vec::new();
         if self.direction == Direction::Forward {
             restarted.clone()?;
             let previous = &self.record.applied;
@@ -213,7 +216,7 @@ impl Convergence<'_> {
             if has_new_route && desired.settings.proxy.is_some() && endpoints.is_empty() {
                 job.probe_proxy().await?;
             }
-            Box::pin(self.record_working_pulls()).await?;
+            unnamed_images = Box::pin(self.record_working_pulls()).await?;
         }
         let of_registry = |registry: &Registry| {
             let (mirrors, own) = Endpoint::of(desired, registry);
@@ -222,36 +225,51 @@ impl Convergence<'_> {
         // Every CA exists before a file names it.
         let (cas, hosts): (Vec<_>, Vec<_>) = desired.settings.registries.iter().map(of_registry).unzip();
         self.sync(Subsystem::Registries, &Vec::from_iter(cas.into_iter().flatten().chain(hosts))).and(restarted)?;
-        for image in self.record.working_pulls.values().filter(|_| self.direction == Direction::Forward) {
-            Box::pin(job.check_pull(image)).await?;
+        for image in &unnamed_images {
+            Box::pin(job.restore_name(image)).await?;
+        }
+        for image in self.record.working_pulls.values() {
+            match self.direction {
+                Direction::Forward => Box::pin(job.check_pull(image)).await?,
+                Direction::Back | Direction::BackWithoutRestart => Box::pin(job.restore_name(image)).await?,
+            }
         }
         Ok(())
     }
 
     /// Records, for each registry whose settings change, an image of this node that can be pulled before the change.
-    async fn record_working_pulls(&mut self) -> Result<(), JobResult> {
+    /// Returns the images whose names the attempt has removed: see [`Upgrade::pull_within`].
+    async fn record_working_pulls(&mut self) -> Result<Vec<String>, JobResult> {
         let (job, desired, previous) = (self.job, self.desired, &self.record.applied);
         let has_changed = |registry: &&Registry| {
             let before = previous.settings.registry(&registry.name).map(|it| Endpoint::of(previous, it));
             before != Some(Endpoint::of(desired, registry))
         };
-        let changed: Vec<&Registry> = desired.settings.registries.iter().filter(has_changed).collect();
+        // After an interruption, the machine may already have the new settings.
+        let is_recorded = |registry: &&Registry| self.record.working_pulls.contains_key(&registry.name);
+        let changed =
+            Vec::from_iter(desired.settings.registries.iter().filter(|it| has_changed(it) && !is_recorded(it)));
+        let mut unnamed_images = Vec::new();
         if changed.is_empty() || job.job.kind != JobKind::UpdateHost {
-            return Ok(());
+            return Ok(unnamed_images);
         }
         // A pull by digest moves no tag, so it cannot change what a Pod runs.
         let images = job.host.image_digests(SOCKET).await.unwrap_or_default();
         for Registry { name, .. } in changed {
-            let image = images.iter().find(|image| image.starts_with(&format!("{name}/")));
-            match image {
-                Some(image) if job.pull_within(image, WORKING_PULL_TIMEOUT).await?.is_ok() => {
-                    self.record.working_pulls.insert(name.clone(), image.clone());
+            // containerd lists its images in a random order.
+            if let Some(image) = images.iter().filter(|image| image.starts_with(&format!("{name}/"))).min() {
+                match job.pull_within(image, WORKING_PULL_TIMEOUT).await? {
+                    Ok(()) => {
+                        self.record.working_pulls.insert(name.clone(), image.clone());
+                        continue;
+                    }
+                    Err(error) if error.contains(NOT_A_MANIFEST) => unnamed_images.push(image.clone()),
+                    Err(_) => {}
                 }
-                _ if self.record.working_pulls.contains_key(name) => {}
-                _ => job.reporter.line(format!("[host] no pull from {name} is tested: none is known to work")),
             }
+            job.reporter.line(format!("[host] no pull from {name} is tested: none is known to work"));
         }
-        self.save()
+        self.save().map(|()| unnamed_images)
     }
 }
 
@@ -279,12 +297,37 @@ impl Upgrade<'_> {
     }
 
     /// Pulls an image as the kubelet would. The inner result has the runtime's error.
+    ///
+    /// containerd (1.7.24 and 2.1.9) stores an endpoint's answer under the pulled name before it finds that it is
+    /// not a manifest. If that name is a digest, later pulls of the image's tags fail from every endpoint. So
+    /// such a pull removes the name. The image keeps its ID and its tags.
     async fn pull_within(&self, image: &str, limit: Duration) -> Result<Result<(), String>, JobResult> {
         let pulled = self.job.stop.run_until_cancelled(timeout(limit, self.host.pull_image(SOCKET, image))).await;
-        Ok(match pulled.ok_or(JobResult::Stopped)? {
+        let outcome = match pulled.ok_or(JobResult::Stopped)? {
             Ok(outcome) => outcome.map_err(|error| error.to_string()),
             Err(_) => Err(format!("no answer within {} s", limit.as_secs())),
-        })
+        };
+        if outcome.as_ref().is_err_and(|error| error.contains(NOT_A_MANIFEST)) {
+            match Box::pin(self.ctr(SOCKET, &["images", "remove", image])).await {
+                Ok(_) => {}
+                Err(JobResult::Failed(failure)) => self.reporter.line(format!(
+                    "[host] warning: containerd keeps an unusable entry for {image}: {}",
+                    failure.message
+                )),
+                Err(stopped) => return Err(stopped),
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// Pulls an image of the node by its digest, because [`Self::pull_within`] may have removed that name.
+    /// A failure is only a warning, because the kubelet pulls a name that a Pod needs.
+    async fn restore_name(&self, image: &str) -> Result<(), JobResult> {
+        if let Err(error) = self.pull_within(image, WORKING_PULL_TIMEOUT).await? {
+            let cause = self.scrubber.foreign_line(without_reference(&error, image));
+            self.reporter.line(format!("[host] warning: containerd does not pull {image}: {cause}"));
+        }
+        Ok(())
     }
 
     /// Fails if `image`, which could be pulled with the previous settings, no longer can.

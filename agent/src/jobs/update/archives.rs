@@ -256,7 +256,8 @@ impl Upgrade<'_> {
         Installed::update(self.host, |installed| installed.pinned.retain(|image| !pinned.contains(image)))
     }
 
-    async fn ctr(&self, socket: &str, arguments: &[&str]) -> Result<Vec<String>, JobResult> {
+    /// Runs `ctr` in the kubelet's namespace of the containerd at `socket`, and returns its lines.
+    pub(in crate::jobs) async fn ctr(&self, socket: &str, arguments: &[&str]) -> Result<Vec<String>, JobResult> {
         self.run("ctr", &[&["--address", socket, "--namespace=k8s.io"], arguments].concat()).await
     }
 }

@@ -90,7 +90,7 @@ pull() { # NODE IMAGE
 }
 
 test_mirror() {
-  local name image
+  local name image records
   image=$(tools_image)
   during_section "$HERE/features/status/mirror.py"
   for name in n2 n3; do
@@ -102,13 +102,21 @@ test_mirror() {
     edit_spec 'pool("worker"; .host.registries = [{ name: $name, mirrors: [$url] }])' --arg name "${image%%/*}" --arg url "$1"
     apply_file --yes --wait --timeout 4m
   }
+  # shellcheck disable=SC2016 # for awk
+  image_records() { for name in n2 n3; do on "$name" 'ctr --namespace k8s.io images list' | awk -v node="$name" '{ print node, $1, $2, $3 }'; done; }
+  changed_records() { diff <(echo "$records") <(image_records) || true; }
+  records=$(image_records)
   check_fails "a project's URL without /v2/ is refused" use_mirror http://192.0.2.1:8002/hub
   check_output "is not a registry's API; that of a project is at http://192.0.2.1:8002/v2/hub"
   check_fails "a mirror that breaks a real pull is refused" use_mirror http://192.0.2.1:8002/v2/stale
   check_output 'containerd no longer pulls .*@sha256:' 'has its previous settings'
+  check "the failed pulls have changed no image" "$(changed_records)" ""
   for name in n2 n3; do check_succeeds "$name still pulls" pull "$name" "$image"; done
   check_succeeds "a mirror that lacks the image is accepted" use_mirror http://192.0.2.1:8002/v2/stale/muster
   check "after a real pull" "$(count 'containerd pulls' muster logs n3)" 1
+  in_lab curl -fsS -X POST http://192.0.2.1:8002/break
+  check_succeeds "a mirror that has broken since is replaced" use_mirror http://192.0.2.1:8002/v2/empty
+  check "the pulls from it have changed no image" "$(changed_records)" ""
   revert_file
   roll_out
 }
