@@ -26,7 +26,11 @@ on() { # MACHINE LINE: runs the command as root, and prints it and its output wi
   run "$1" "$2" | redact
 }
 redact() { sed -u 's/\(mst-[a-z0-9]*\)-[a-z0-9]\{8,\}/\1-…/g; /^debconf: delaying/d; /^(Reading database/d; /^Preparing to unpack/d; /^Selecting/d'; }
-fleet() { run first "muster -q $1"; }
+fleet() { # ARGUMENTS: prints the CLI's output. Callers capture it, so that of a failure goes to the standard error
+  local output
+  output=$(run first "muster -q $1") || { printf 'first# muster %s\n%s\n' "$1" "$output" | redact >&2; return 1; }
+  echo "$output"
+}
 refused() { # MACHINE LINE PATTERN: runs a command that must fail with this message
   local output
   ! output=$(on "$1" "$2") || die "this must fail: $output"
