@@ -110,7 +110,7 @@ check_stops() { # DESCRIPTION NODE PATTERN…
 revert() { cp "$WORK/before-section.yaml" "$WORK/cluster.yaml"; roll_out --overwrite-drift >/dev/null; }
 # Pulls an image for a Pod on a node, and prints the Pod's last phase.
 pull() { # NODE IMAGE
-  local name=pull-$BASHPID-$RANDOM
+  local name=pull-$SRANDOM
   kubectl run "$name" --image "$2" --image-pull-policy Always --restart Never --overrides "{\"spec\":{\"nodeName\":\"$1\",\"hostNetwork\":true}}" \
     --command -- sh -c : >/dev/null
   kubectl wait "pod/$name" --for 'jsonpath={.status.phase}=Succeeded' --timeout 60s >/dev/null 2>&1 || true
