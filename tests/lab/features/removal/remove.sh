@@ -93,9 +93,11 @@ test_scale() {
   # The first control plane is the hardest to remove: its etcd manifest names no other member.
   [ "$(etcd_leader)" = n1 ] || CONTROL_PLANE=$(etcd_leader) etcdctl move-leader "$(member_id n1)"
   first=$(member_id n1)
+  # Only the successor logs the transfer. That is n7, which is removed too, and its kubelet may delete the log of a Pod that has ended.
+  node exec n7 cp --archive --link /var/log/pods /var/log/pods-kept
   CONTROL_PLANE=n2 since=$EPOCHREALTIME
   check_succeeds "5 control planes become 3" muster node remove n1 n7 --yes
-  check "n1 handed over etcd's leadership" "$(for name in n2 "$third" n6 n7; do node exec "$name" sh -c 'cat /var/log/pods/*etcd*/*/*; :'; done |
+  check "n1 handed over etcd's leadership" "$(for name in n2 "$third" n6 n7; do node exec "$name" sh -c 'cat /var/log/pods*/*etcd*/*/*; :'; done |
     awk -v line="received MsgTimeoutNow from $first" 'index($0, line) { found = 1 } END { if (found) print "yes" }')" yes
   check_control_planes n2 "$third" n6
   for name in n1 n7; do check_clean "$name"; node off "$name"; done
